@@ -222,11 +222,17 @@ export function findMeasurement(
 }
 
 /**
+ * Intel gives the best TCB level a new date at each TCB recovery, even without a new fix. Without this
+ * limit, the grace period of the second best level could begin again for ever.
+ */
+const MAX_LEVEL_AGE_SECONDS = 3 * 365 * DAY_SECONDS
+
+/**
  * The grace period covers only an out-of-date TCB. A configuration status must be allowed
  * separately.
  */
 function graceEnd(
-  { status, supersededAt }: TdxClaims['tcb'],
+  { status, date, supersededAt }: TdxClaims['tcb'],
   statuses: AllowedStatuses,
   graceDays: number,
 ): number | undefined {
@@ -237,7 +243,8 @@ function graceEnd(
     ((status === 'OutOfDateConfigurationNeeded' ||
       status === 'TDRelaunchAdvisedConfigurationNeeded') &&
       statuses.includes('ConfigurationNeeded'))
-  return forgiven ? supersededAt + graceDays * DAY_SECONDS : undefined
+  if (!forgiven) return undefined
+  return Math.min(supersededAt + graceDays * DAY_SECONDS, date + MAX_LEVEL_AGE_SECONDS)
 }
 
 function atLeast(component: string, reported: number, required: number): Finding {

@@ -118,8 +118,11 @@ function findLevel<L extends PartLevel | PlatformLevel>(
   const level = levels[index]
   if (level === undefined) return NOT_REACHED
   const { status, date, advisories } = level
-  // The nearest better level is the first that the platform should have been updated to.
-  const better = levels.slice(0, index).findLast((above) => !isOutOfDate(above.status))
+  // The nearest better level has the first fix that the platform missed, even if that level is out of
+  // date by now. A level that differs only in its configuration has no fix.
+  const better = levels
+    .slice(0, index)
+    .findLast((above) => !(needsConfiguration(status) && above.date === date))
   return {
     status,
     date,

@@ -91,6 +91,12 @@ const cases: Case[] = [
     expect: notAllowed('tdx.policy.tcb-status'),
   },
   {
+    name: 'a platform whose own level is over three years old, although the next level is new',
+    claims: status('OutOfDate', { ...superseded, date: NOW - 1096 * DAY }),
+    policy: { graceDays: 365 },
+    expect: notAllowed('tdx.policy.tcb-status'),
+  },
+  {
     name: 'a platform out of date without grace, a day before it is',
     claims: status('OutOfDate', { supersededAt: NOW + DAY }),
     expect: notAllowed('tdx.policy.tcb-status'),

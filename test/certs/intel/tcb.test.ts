@@ -163,6 +163,30 @@ describe('a TCB level', () => {
   })
 })
 
+it.each([
+  ['OutOfDate', 3000, 3000],
+  ['OutOfDateConfigurationNeeded', 3000, 3000],
+  ['OutOfDateConfigurationNeeded', 2000, 4000],
+] as const)('%s, below a level of %i, counts from the first missed fix', (status, next, since) => {
+  const levelOf = (svn: number, date: number) => ({
+    sgxComponents: zeros().with(0, svn),
+    tdxComponents: zeros(),
+    pceSvn: 0,
+    status: 'OutOfDate' as const,
+    date,
+    advisories: [],
+  })
+  const levels = [
+    { ...levelOf(3, 5000), status: 'UpToDate' as const },
+    levelOf(2, 4000),
+    levelOf(1, next),
+    { ...levelOf(0, 2000), status },
+  ]
+  const base = input('UpToDate', 'UpToDate', 'UpToDate')
+  const host = { ...base, tcbInfo: { ...base.tcbInfo, levels }, sgxComponents: zeros() }
+  expect(evaluateTcb(host).tcb.supersededAt).toBe(since)
+})
+
 describe('several parts that are out of date', () => {
   const at = (date: number) => ({ status: 'UpToDate' as const, date, advisories: [] })
   const old = { status: 'OutOfDate' as const, date: 10, advisories: [] }

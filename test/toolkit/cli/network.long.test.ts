@@ -77,6 +77,17 @@ describe('network create', () => {
     )
     expect(first.said).toContain('allows no guest image')
     expect(networkOf(project).config.epoch).toMatchObject({ genesis: true, reshareSeconds: 86_400 })
+    expect(networkOf(project).config).toMatchObject({
+      attestation: { tdx: { graceDays: 365 } },
+      collateral: { intelChannel: 'early' },
+    })
+    const older = String(project.files['network.toml']).replace(
+      /^(grace_days|intel_channel).*/gm,
+      '',
+    )
+    const existing = checkout({ 'network.toml': older })
+    expect((await existing.run('network create')).code).toBe(0)
+    expect(existing.files['network.toml']).toBe(older)
     // Interrupted before the file was written, and continued by another payer.
     const again = checkout()
     actAs(1)
