@@ -296,11 +296,11 @@ export const FINDING_TEXTS = {
   ),
   PERSISTENT_VOLUME: warn(
     (name: string) =>
-      `The host stores the volume ${name}, encrypted. It may roll back single sectors, clone the disk, or swap the disks of replicas.`,
+      `The host stores the volume ${name}, encrypted. A host that can make the app store its bytes, as on any public app, can read and replace the volume’s files. Any host may roll back single sectors, clone the disk, or swap the disks of replicas.`,
   ),
   'PERSISTENT_VOLUME:served': warn(
     (name: string) =>
-      `The cluster stores the volume ${name}, encrypted, and serves it to the NBD client of the guest’s kernel. It sees which blocks are used and when. It may stall the app, roll back single sectors, clone the disk, or swap the disks of replicas.`,
+      `The cluster stores the volume ${name}, encrypted, and serves it to the NBD client of the guest’s kernel. A host that can make the app store its bytes, as on any public app, can read and replace the volume’s files. The cluster sees which blocks are used and when, and may stall the app, roll back single sectors, clone the disk, or swap the disks of replicas.`,
   ),
   PIN_NOT_READ: warn(
     'These operators run the Go implementation, which compares the image’s digest alone and reads no pin: the host chooses the pod’s command, variables and agent policy.',

@@ -1,9 +1,16 @@
 /**
- * Reads a disk image of format 1 by docs/reference/volume-format.md, without the kernel and without
+ * Reads and writes a disk image of format 1 by docs/reference/volume-format.md, without the kernel and without
  * the helper's code.
  * @module
  */
-import { createCipheriv, createDecipheriv, createHmac, hash, hkdfSync } from 'node:crypto'
+import {
+  createCipheriv,
+  createDecipheriv,
+  createHmac,
+  hash,
+  hkdfSync,
+  randomBytes,
+} from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { brotliCompressSync, brotliDecompressSync, constants, gunzipSync } from 'node:zlib'
 
@@ -41,16 +48,36 @@ const countBlocks = (disk: Buffer): number => Number(disk.readBigUInt64BE(12)) /
 const deriveDataKey = (disk: Buffer, volumeKey: Uint8Array): Buffer =>
   Buffer.from(hkdfSync('sha256', volumeKey, disk.subarray(20, 52), 'data', 96))
 
+function macOf(key: Buffer, block: number, iv: Buffer, ciphertext: Buffer): Buffer {
+  const sector = Buffer.alloc(8)
+  sector.writeBigUInt64LE(BigInt(8 * block))
+  return createHmac('sha256', key.subarray(64))
+    .update(sector)
+    .update(iv)
+    .update(ciphertext)
+    .digest()
+}
+
+export function writeBlock(
+  disk: Buffer,
+  volumeKey: Uint8Array,
+  block: number,
+  plain: Buffer,
+): void {
+  const [key, iv] = [deriveDataKey(disk, volumeKey), randomBytes(16)]
+  const { data, tag } = locateBlock(disk, block)
+  const ciphertext = createCipheriv('aes-256-xts', key.subarray(0, 64), iv).update(plain)
+  ciphertext.copy(disk, data)
+  Buffer.concat([macOf(key, block, iv, ciphertext), iv]).copy(disk, tag)
+}
+
 /** @returns The plaintext of each block, or `undefined` if it is not authentic. */
 export function decryptBlocks(disk: Buffer, volumeKey: Uint8Array): (Buffer | undefined)[] {
   const key = deriveDataKey(disk, volumeKey)
   return Array.from({ length: countBlocks(disk) }, (_, block) => {
     const { data, tag } = locateBlock(disk, block)
     const [ciphertext, iv] = [disk.subarray(data, data + BLOCK), disk.subarray(tag + 32, tag + TAG)]
-    const sector = Buffer.alloc(8)
-    sector.writeBigUInt64LE(BigInt(8 * block))
-    const mac = createHmac('sha256', key.subarray(64)).update(sector).update(iv).update(ciphertext)
-    if (!mac.digest().equals(disk.subarray(tag, tag + 32))) return undefined
+    if (!macOf(key, block, iv, ciphertext).equals(disk.subarray(tag, tag + 32))) return undefined
     return createDecipheriv('aes-256-xts', key.subarray(0, 64), iv).update(ciphertext)
   })
 }
