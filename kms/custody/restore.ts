@@ -142,10 +142,15 @@ export function newEncryptionKey(
 export function mergeSaved(domain: Domain, saved: readonly SavedKey[]): SavedKey {
   const own = saved.filter((key) => key.domain === domain)
   const keys = new Map(own.flatMap((key) => key.encryptionKeys).map((key) => [key.sequence, key]))
+  // A renumbered key must be stored once, or erasing it would leave a copy.
+  const sorted = [...keys.values()].sort((a, b) => a.sequence - b.sequence)
+  const encryptionKeys = sorted.filter(
+    (key) => sorted.findLast(({ secret }) => equalBytes(secret, key.secret)) === key,
+  )
   const shares = new Map(own.flatMap((key) => key.shares).map((share) => [share.hash, share]))
   return {
     domain,
-    encryptionKeys: [...keys.values()].sort((a, b) => a.sequence - b.sequence),
+    encryptionKeys,
     shares: [...shares.values()].sort((a, b) => a.output.epoch - b.output.epoch),
     imported: own.findLast((key) => key.imported !== undefined)?.imported,
   }

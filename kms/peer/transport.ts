@@ -61,7 +61,9 @@ export function createPeerTransport(options: PeerTransportOptions): PeerTranspor
     maxBytes: number,
     message?: Uint8Array,
   ): Promise<HttpResponse> => {
-    if (clock() < (busyUntil.get(address) ?? 0)) return { status: 503, body: new Uint8Array() }
+    // Forged proposals make this node request blobs. That must not keep it from learning a new key.
+    const lane = path === PEER_PATHS.encryptionKey ? `${address}/key` : address
+    if (clock() < (busyUntil.get(lane) ?? 0)) return { status: 503, body: new Uint8Array() }
     const response = await requestBytes({
       url: `${socket}${path}${keyQuery(domain)}`,
       ...(message === undefined
@@ -77,7 +79,7 @@ export function createPeerTransport(options: PeerTransportOptions): PeerTranspor
       keepAlive: true,
     })
     const seconds = Math.min(response.retryAfter ?? 0, MAX_RETRY_AFTER_SECONDS)
-    if (seconds > 0) busyUntil.set(address, clock() + 1000 * seconds)
+    if (seconds > 0) busyUntil.set(lane, clock() + 1000 * seconds)
     return response
   }
   const get = async (peer: OperatorInfo, path: string, maxBytes: number) => {

@@ -294,15 +294,15 @@ export function assessMemberList(
   ]
 }
 
-/** A reshare that began before a key was due still deals to that key. */
+/** A new key may wait an hour for its reshare, whose output must then become final. */
 const MAX_KEY_OVERDUE_SECONDS = 7200
 
-/** @returns Nothing unless the operator's last share was dealt to a long overdue key. */
+/** @returns Nothing unless the operator's new encryption key has waited too long for a share. */
 export function assessEncryptionKey(overdueSeconds = 0, platform?: string): Dependency[] {
   if (overdueSeconds <= MAX_KEY_OVERDUE_SECONDS) return []
-  const summary = `NOT REPLACED: the last share was dealt to a key that was ${describeSeconds(overdueSeconds)} overdue`
+  const summary = `NOT REPLACED: the new key has waited ${describeSeconds(overdueSeconds)} for a reshare`
   const action =
-    "After an outage or a late first share, the next reshare ends this. Otherwise treat this operator's keys as stolen: docs/how-to/alert-runbook.md#encryptionkeynotreplaced."
+    "Check that peers reach this operator's URL and that reshares succeed. If no outage explains the wait, treat this operator's keys as stolen: docs/how-to/alert-runbook.md#encryptionkeynotreplaced."
   return [stateOf({ kind: 'encryption', platform }, 'warning', summary, action)]
 }
 

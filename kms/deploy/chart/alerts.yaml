@@ -68,11 +68,11 @@ groups:
           runbook: docs/how-to/alert-runbook.md#registeredurlchanged
       - alert: EncryptionKeyNotReplaced
         expr: eigenx_tee_dependency_state{dependency="encryption"} > 0
-        for: 3h
+        for: 10m
         labels: { severity: critical }
         annotations:
-          summary: "The shares of {{ $labels.instance }} are still dealt to an encryption key that is overdue for replacement."
-          action: "Unless peers cannot reach this operator or reshares have stalled, have this operator replaced now."
+          summary: "The new encryption key of {{ $labels.instance }} has waited two hours for a reshare, so the old key is still in use."
+          action: "Check that peers reach this operator and that reshares succeed. If no outage explains the wait, have this operator replaced now."
           panel: Dependencies
           runbook: docs/how-to/alert-runbook.md#encryptionkeynotreplaced
       - alert: AuditLogFailing

@@ -29,18 +29,17 @@ import { createFailures } from '../failures.ts'
 import { createRecoveryState, planAfter } from '../recovery/state.ts'
 import type { AttemptEvent } from '../rules/attempt.ts'
 import { NO_CONFIRMATIONS } from '../rules/erasure.ts'
+import type { NumberedKey } from '../rules/key-numbers.ts'
 import { type Attempt, isWinner, type Millis } from '../rules/state.ts'
 import type { Runtime } from './commit.ts'
-import type { EncryptionKeys, KeyUse } from './own-keys.ts'
+import type { EncryptionKeys } from './own-keys.ts'
 
 /** A peer's verified encryption key record. */
 export type KnownKey = EncryptionKeyRecord & {
   receivedAt: Millis
   /** The record that was mandatory when this one arrived; this one if it was the first. */
-  floor: KeyFloor
+  floor: NumberedKey
 }
-
-export type KeyFloor = Pick<EncryptionKeyRecord, 'sequence' | 'encryptionKey'>
 
 /** The votes to repudiate a doubtful output. `quorumAt`: since when they reach the threshold. */
 export type Ballot = {
@@ -79,7 +78,8 @@ export function createCache(
     keys,
     /** When this process created the announced key, Unix seconds; unset if it loaded the key. */
     keyCreatedAt: undefined as number | undefined,
-    keyUse: undefined as KeyUse | undefined,
+    /** Since when a new key has waited for an output that deals to it, Unix seconds. */
+    keyWaitingSince: undefined as number | undefined,
     /**
      * Operator sets by block hash. Only final blocks are cached: the set of a block that a reorg
      * removed must not stay valid on the nodes that happened to read it.
@@ -89,7 +89,7 @@ export function createCache(
     final: runtime.state().through,
     /** Which of `sets` are stored. Replaced as a whole. */
     storedSets: new Set(sets.keys()),
-    /** Highest sequence number of a key that this operator announced and has since lost. */
+    /** Highest sequence number of a record in this operator's name that it does not hold. */
     lostSequence: -1,
     /** Newest verified encryption key of each peer. */
     peerKeys: new Map<Address, KnownKey>(),

@@ -37,7 +37,7 @@ export type EpochStatus = ReturnType<typeof epochStatus> & {
   unverifiedEpoch?: number | undefined
   /** Members that have not confirmed their share, so that this operator keeps an older one. */
   unconfirmed?: readonly Address[] | undefined
-  /** How long the encryption key in the last output was overdue for replacement. */
+  /** How long a new encryption key has waited to replace the one in the last output. */
   keyOverdueSeconds?: number | undefined
 }
 

@@ -6,6 +6,7 @@
  * is t − 1. It has the signing key of a third, and encryption keys that the third and the fourth
  * erased long ago. It controls the network, and every node has just been restarted.
  */
+
 import { encodeOffer } from '../../../kms/epoch/recovery/messages.ts'
 import { equalBytes } from '../../../sdk/bytes.ts'
 import { unlessRefused } from '../../../sdk/errors.ts'
@@ -25,6 +26,7 @@ import { certify, FORMS, type Forger } from './mutant-forms.ts'
 import type { Mutant } from './mutants.ts'
 import { addressOf, establish, goOn, newest } from './scenario-kit.ts'
 import type { SimNode, World } from './world.ts'
+import { serveBlob } from './world.ts'
 
 export type Kind = keyof typeof FORMS
 /**
@@ -167,6 +169,7 @@ export async function leaksWith(
         : message
   for (const sim of world.nodes) sim.rpc = { ...sim.rpc, refuses: kind === 'certified' }
   const adversary = createAdversary(world, stage.loot)
+  if (kind === 'proposal') serveBlob(nodeAt(world, 0).identity.signer.sign, mutant)
   const output = unlessRefused(() => parseCertifiedBody(mutant).output)
   for (let i = 0; i < (kind === 'certified' ? TURNS : TURNS / 2); i++) {
     await turn(world)

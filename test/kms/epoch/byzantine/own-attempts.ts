@@ -17,7 +17,7 @@ import {
   recordsOf,
 } from '../../../../sdk/protocol/terms.ts'
 import { FORMS, type Forger } from '../mutant-forms.ts'
-import type { SimNode, Tamper, World } from '../world.ts'
+import { type SimNode, serveBlob, type Tamper, type World } from '../world.ts'
 import { type Attacker, proposalOf, sendToAll } from './proposer.ts'
 
 type Attack = { tamper: Tamper; withholds: true; act(): Promise<void> }
@@ -57,6 +57,7 @@ export function proposesInstead(
     const { terms, proposer } = unlessRefused(() => parseProposal(bytes)) ?? {}
     if (terms === undefined || proposer === undefined) return false
     const attemptId = attemptIdOf(world.domain, terms)
+    serveBlob(sim.identity.signer.sign, bytes)
     await sendToAll({ world, sim }, async () => bytes)
     const isOpen = world.nodes.some(({ node }) =>
       node?.cache?.runtime.state().attempts.some((attempt) => attempt.attemptId === attemptId),

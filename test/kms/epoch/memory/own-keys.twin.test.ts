@@ -4,12 +4,12 @@ import {
   type EncryptionKeys,
   encryptionKeyName,
   eraseEncryptionKeys,
-  followKeyUse,
   isRotationDue,
   loadEncryptionKeys,
-  overdueSeconds,
+  repairKeyNumbers,
   retiredKeys,
   rotateEncryptionKey,
+  waitingSince,
 } from '../../../../kms/epoch/memory/own-keys.ts'
 import type { NodeState } from '../../../../kms/epoch/rules/state.ts'
 import { toHex } from '../../../../sdk/bytes.ts'
@@ -41,6 +41,20 @@ describe('stored encryption keys', () => {
     expect([...left.secrets.keys()]).toEqual([nameOf(third)])
     expect(medium.secrets.size).toBe(1)
     expect(await loadEncryptionKeys(deps)).toEqual(left)
+  })
+
+  it('keep their secrets and their order when impossible numbers are repaired', async () => {
+    const { deps, medium } = begin()
+    const first = await loadEncryptionKeys(deps)
+    const highest = await rotateEncryptionKey(deps, first, Number.MAX_SAFE_INTEGER - 1)
+    const beyond = await rotateEncryptionKey(deps, highest)
+    const repaired = await repairKeyNumbers(deps, await loadEncryptionKeys(deps))
+    const numbers = [first, highest, beyond].map(
+      (key) => repaired.secrets.get(nameOf(key))?.sequence,
+    )
+    expect(numbers).toEqual([0, 1, 2].map((i) => first.record.sequence + i))
+    expect(medium.secrets.size).toBe(3)
+    expect(await loadEncryptionKeys(deps)).toEqual(repaired)
   })
 
   it.each<[string, number[], string]>([
@@ -96,19 +110,28 @@ describe('key rotation', () => {
     ])
   })
 
-  it('is overdue until a settled output deals to another key', async () => {
+  it('waits until a settled output deals to the announced key, if the operator has a share', async () => {
     const { old, current, dealtTo } = await keys()
+    const { sequence } = current.record
+    const winners = [old, current].map((key, i) => winnerOf(i, { ...dealtTo(key), vetoBy: i }))
+    const since = (state: NodeState) => waitingSince(current, state, 100, sequence + 500, undefined)
+    const states = [0, 1, 2].map((finalTime) => stateOf(winners, { finalTime }))
+    expect(states.map(since)).toEqual([undefined, sequence, undefined])
+    const absent = { address: current.record.operator, encryptionKey: new Uint8Array(32) }
+    for (const members of [[], [absent]])
+      expect(since(stateOf([winnerOf(0, { members })]))).toBeUndefined()
+  })
+
+  it('dates the wait after a restart by the first key that waited, or by when that key was due', async () => {
+    const { deps, old, current, dealtTo } = await keys()
     const { sequence } = old.record
-    const at = (epoch: number, key: EncryptionKeys, seconds: number) =>
-      winnerOf(epoch, { ...dealtTo(key), vetoBy: epoch, activateAt: sequence + seconds })
-    const winners = [at(0, old, -500), at(1, old, -200), at(2, current, 50)]
-    const useAt = (finalTime: number, before?: ReturnType<typeof followKeyUse>) =>
-      followKeyUse(current, stateOf(winners, { finalTime }), before)
-    const second = useAt(2, useAt(1))
-    const uses = [useAt(0), useAt(1), second, useAt(3, second)]
-    expect(uses.map((use) => overdueSeconds(use, 100))).toEqual([0, 0, 200, 0])
-    expect(overdueSeconds(second, 0)).toBe(0)
-    expect(overdueSeconds(useAt(3), 40)).toBe(9)
+    const state = stateOf([winnerOf(0, dealtTo(old))])
+    const since = async (from: Pick<EncryptionKeys, 'secrets'>, known?: number) =>
+      waitingSince(await rotateEncryptionKey(deps, from, 4e9), state, 100, sequence + 500, known)
+    expect(await since(current)).toBe(current.record.sequence)
+    expect(await since(old)).toBe(sequence + 100)
+    expect(await since(old, sequence + 7)).toBe(sequence + 7)
+    expect(await since({ secrets: new Map() })).toBe(sequence + 500)
   })
 
   it('erases an older key once nothing references it', async () => {
