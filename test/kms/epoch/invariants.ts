@@ -27,6 +27,7 @@
  *   (`survival.ts`).
  * - I19: with at most n − t injected faults, t honest members hold or can derive their shares of
  *   every settled output (`service.ts`).
+ * - I20, in runs with a thief: a stolen encryption key goes out of use (`thief.ts`).
  *
  * Three more are properties of whole runs. I11: every member ends at the newest output, including
  * those that had no share to deal (lost disks, newcomers). I12: the above holds with clocks that

@@ -73,6 +73,16 @@ describe('the peer transport', () => {
     },
   )
 
+  it('still requests the encryption key of a peer that limits its blobs', async () => {
+    const peer = await rogue((request, response) => {
+      if (request.url?.includes(HASH)) response.writeHead(429, { 'retry-after': '30' }).end()
+      else response.end(MESSAGE)
+    })
+    const transport = createPeerTransport({ timeoutMs: 10_000, clock: () => 0 })
+    expect(await transport.fetchBlob(peer, HASH)).toBeUndefined()
+    expect(await transport.fetchEncryptionKey(peer)).toEqual(MESSAGE)
+  })
+
   it('carries messages, blobs and key records between two operators', async () => {
     const received: Uint8Array[] = []
     const peer = await honest({

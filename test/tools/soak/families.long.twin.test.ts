@@ -19,6 +19,12 @@ it.each<[Family, FaultKind, seed: number, slots: number]>([
   300_000,
 )
 
+it('copied disks become useless to the thief', async () => {
+  const report = await live(planOfFamily('thief', 1, 6))
+  expect(report.failure === undefined ? '' : describeFailure(report)).toBe('')
+  expect(report.uselessCopies).toBeGreaterThan(1)
+}, 300_000)
+
 it('a plan without faults checks every output for service', async () => {
   const { failure, served, epochs } = await live({ ...planOfFamily('mainnet', 108, 1), faults: [] })
   expect([failure, served]).toEqual([undefined, epochs])

@@ -6,7 +6,7 @@ import { ATTACK_NAMES } from '../../kms/epoch/byzantine/attacks.ts'
 import { MAINNET_DEPTH } from '../../kms/epoch/mainnet.ts'
 import { diceOf, type Fault, type FaultKind, LOSS_KINDS, type Plan, planOf } from './plan.ts'
 
-export const FAMILIES = ['mixed', 'proposers', 'mainnet', 'disasters', 'lists'] as const
+export const FAMILIES = ['mixed', 'proposers', 'mainnet', 'disasters', 'lists', 'thief'] as const
 export type Family = (typeof FAMILIES)[number]
 
 export function familyOf(seed: number): Family {
@@ -70,6 +70,20 @@ export function planOfFamily(family: Family, seed: number, slots: number): Plan 
     ]
   }
 
+  /** I20 needs members that reach each other, and no Byzantine member that helps the thief. */
+  const thefts = (slot: number): Fault[] => {
+    const other = pick([
+      'quick restart',
+      'quick restart',
+      'messages repeated',
+      'messages slow and overtaking',
+      'reorganisation',
+      'provider behind',
+      'join',
+    ] as const)
+    return [make(slot, 'disk copied'), make(slot, other)]
+  }
+
   const isDisaster = family === 'disasters'
   const n = pick([4, 4, 4, 4, 4, 5, 5, 6, 7])
   return {
@@ -88,7 +102,7 @@ export function planOfFamily(family: Family, seed: number, slots: number): Plan 
     }),
     hasProductionRatio: true,
     faults: Array.from({ length: slots - 1 }, (_, i) => i + 1).flatMap(
-      isDisaster ? beyondTolerance : withinTolerance,
+      isDisaster ? beyondTolerance : family === 'thief' ? thefts : withinTolerance,
     ),
   }
 }

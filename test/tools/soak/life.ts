@@ -4,6 +4,7 @@ import {
   assertOpens,
   boot,
   createWorld,
+  kill,
   runUntil,
   type Sealed,
   seal,
@@ -18,6 +19,7 @@ import { changeMembers, dismiss, isIn, register } from './membership.ts'
 import { type Fault, isLoss, isMemberChange, isRegistrarFault, type Plan } from './plan.ts'
 import { beginDisaster } from './recovery.ts'
 import { beginRegistrarFault, forgeBeforeRecovery } from './registrar.ts'
+import { createThief, type Thief } from './thief.ts'
 import { surplusOf } from './tidy.ts'
 import { createTrace, type Trace } from './trace.ts'
 
@@ -38,6 +40,8 @@ export type RunReport = {
   unseen: number
   /** Outputs that had t members without a fault, so that I19 applied. */
   served: number
+  /** Copied disks that I20 has seen become useless. */
+  uselessCopies: number
   virtualSeconds: number
   faults: Map<string, number>
   /**
@@ -65,6 +69,7 @@ type Run = {
   world: World
   ledger: Ledger
   copies: Copies
+  thief: Thief
   trace: Trace
   sealed: Sealed | undefined
   report: RunReport
@@ -128,6 +133,7 @@ function startRun(plan: Plan, isDetailed: boolean): Run {
     world,
     ledger,
     copies: new Map(),
+    thief: createThief(world),
     trace: createTrace(world, events, isDetailed),
     sealed: undefined,
     lastOpened: '',
@@ -143,6 +149,7 @@ function startRun(plan: Plan, isDetailed: boolean): Run {
       compared: 0,
       unseen: 0,
       served: 0,
+      uselessCopies: 0,
       virtualSeconds: 0,
       faults: new Map(),
       most: { blobs: 0, secrets: 0, headBytes: 0, memoryEntries: 0 },
@@ -179,6 +186,7 @@ async function runSlot(run: Run, slot: number): Promise<void> {
       throw new Error(`stalled: no convergence ${patience} s after the last fault`)
     await runUntil(world, () => false, 1, undefined, stepOf(run))
     afterTurn(run)
+    report.uselessCopies = await run.thief.step()
   }
   openOld(run)
   await assertTidy(run)
@@ -254,10 +262,23 @@ async function begin(run: Run, fault: Fault): Promise<Undo | undefined> {
     return (await beginDisaster(world, ledger, copies, wait)) ? () => undefined : undefined
   if (fault.kind === 'every disk lost')
     return (await beginDisaster(world, ledger, copies)) ? () => undefined : undefined
+  if (fault.kind === 'disk copied' || fault.kind === 'quick restart') return visit(run, fault)
   if (isRegistrarFault(fault)) return beginRegistrarFault(world, fault, ledger)
   if (isLoss(fault)) return beginLoss(world, fault, ledger, copies)
   if (!isMemberChange(fault)) return beginFault(world, fault, ledger)
   return (await changeMembers(world, fault, ledger)) ? () => undefined : undefined
+}
+
+/** Copies a member's disk, or restarts the member so quickly that no peer misses it. */
+async function visit({ world, ledger, thief }: Run, fault: Fault): Promise<Undo | undefined> {
+  const sim = ledger.memberAt(fault.who)
+  if (sim?.node === undefined) return undefined
+  if (fault.kind === 'disk copied') thief.copy(sim)
+  else {
+    kill(sim)
+    await boot(world, sim)
+  }
+  return () => undefined
 }
 
 async function endDue(run: Run): Promise<void> {

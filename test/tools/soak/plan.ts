@@ -86,6 +86,8 @@ export type FaultKind =
   | 'recovery after a forged output'
   | 'outage beyond the tolerance'
   | 'proposes mutants'
+  | 'disk copied'
+  | 'quick restart'
 
 export type Fault = {
   slot: number
@@ -103,7 +105,7 @@ export type Fault = {
 export type Plan = {
   seed: number
   /** See `families.ts`. Absent: `mixed`. */
-  family?: 'proposers' | 'mainnet' | 'disasters' | 'lists'
+  family?: 'proposers' | 'mainnet' | 'disasters' | 'lists' | 'thief'
   /** Members at genesis, and operators in all. */
   n: number
   pool: number

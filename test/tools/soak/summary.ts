@@ -29,6 +29,7 @@ export function createSummary(): Summary {
     compared: 0,
     unseen: 0,
     served: 0,
+    uselessCopies: 0,
     days: 0,
     failures: 0,
   }
@@ -46,6 +47,7 @@ export function createSummary(): Summary {
       sums.compared += report.compared
       sums.unseen += report.unseen
       sums.served += report.served
+      sums.uselessCopies += report.uselessCopies
       sums.days += report.virtualSeconds / 86_400
       sums.failures += report.failure === undefined ? 0 : 1
       for (const key of ['blobs', 'secrets', 'headBytes', 'memoryEntries'] as const)
@@ -64,6 +66,7 @@ export function createSummary(): Summary {
         `${sums.turns} steps, invariants asserted ${sums.looks} times, old ciphertexts opened ${sums.opened} times, ${sums.days.toFixed(1)} days of virtual time`,
         `${sums.compared} outputs compared with their dealings, ${sums.unseen} not: no member that could be looked at had all of them in time`,
         `${sums.served} outputs had t members without a fault, and were checked for service`,
+        `${sums.uselessCopies} copied disks were seen to become useless to their thief`,
         `largest disk: ${most.blobs} bodies, ${most.secrets} secrets, a head of ${most.headBytes} bytes; largest memory: ${most.memoryEntries} things beside the state`,
         `\nlives by members at genesis: ${[...sizes]
           .sort(([a], [b]) => a - b)

@@ -23,7 +23,7 @@ import { type Attacker, proposalOf, sendToAll } from './proposer.ts'
 type Attack = { tamper: Tamper; withholds: true; act(): Promise<void> }
 
 /** The proposal that an honest member would make now, if it knew every running member's key. */
-function honestProposal(world: World, { node, identity }: SimNode): Proposal | undefined {
+export function honestProposal(world: World, { node, identity }: SimNode): Proposal | undefined {
   if (node?.cache === undefined) return undefined
   const { runtime, peerKeys } = node.cache
   const [{ log }, view] = [runtime.state(), runtime.view()]
