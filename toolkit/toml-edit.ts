@@ -3,7 +3,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { parse as parseToml, TomlError } from 'smol-toml'
 
 /** No string may contain `#`, here or in the value that is replaced. */
-export type TomlValue = string | true | readonly string[] | readonly number[]
+export type TomlValue = string | number | true | readonly string[] | readonly number[]
 
 type Table = Record<string, unknown>
 type Statement = { lines: string[]; header: string }
@@ -40,7 +40,7 @@ export function setTomlValue(
   const end = text.includes('\r\n') ? '\r\n' : '\n'
   const lines = statements.flatMap((one) => one.lines)
   const edited = lines.join(end).trim() + end
-  const entries = { ...others, ...(value && { [key]: value }) }
+  const entries = { ...others, ...(value !== undefined && { [key]: value }) }
   const expected = table ? { ...before, [table]: entries } : entries
   return isDeepStrictEqual(read(edited), expected) ? edited : undefined
 }
@@ -71,7 +71,8 @@ function format(old: readonly string[], value: TomlValue | undefined): string[] 
   const start = `${first.slice(0, first.indexOf('=') + 1)} `
   const withComment = (code: string, line?: string): string =>
     `${code} ${commentOf(line)}`.trimEnd()
-  if (value === true) return [...above, withComment(`${start}true`, last)]
+  if (value === true || typeof value === 'number')
+    return [...above, withComment(`${start}${value}`, last)]
   if (typeof value === 'string') return [...above, withComment(`${start}"${value}"`, last)]
   if (value.every((item) => typeof item === 'number'))
     return [...above, withComment(`${start}[${value.join(', ')}]`, last)]

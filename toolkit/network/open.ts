@@ -6,7 +6,6 @@ import {
   MAX_BOOTSTRAP_URLS,
   NETWORK_FILE,
   type Network,
-  type Table,
 } from '../../kms/network/file.ts'
 import { givenRpcUrls, RPC_VARIABLE } from '../../kms/network/providers.ts'
 import { readOperatorSet } from '../../sdk/chain/operators.ts'
@@ -66,7 +65,7 @@ export async function withNetworkChain<T>(
 }
 
 /** The `[operators]` table of eigenx.toml, without what a pod pins. */
-export function operatorsTable({ contracts }: KmsConfig): Table {
+export function operatorsTable({ contracts }: KmsConfig): Record<string, string | number> {
   return {
     avs_address: contracts.avs,
     operator_set_id: contracts.operatorSetId,

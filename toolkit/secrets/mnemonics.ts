@@ -1,7 +1,7 @@
 /** Imported mnemonics across key generations: MNEMONIC is the active one's, MNEMONIC_<g> another's. @module */
 import type { EigenxConfig } from '../../helper/config/eigenx-toml.ts'
 import { UsageError } from '../io.ts'
-import { MNEMONIC, normaliseMnemonic } from './entries.ts'
+import { isMnemonicName, MNEMONIC, normaliseMnemonic } from './entries.ts'
 
 /** The wallet of a new generation. */
 export type NewWallet = 'keep' | 'derive' | { words: string }
@@ -52,4 +52,15 @@ export function chooseWallet(
     throw new UsageError(`eigenx.toml has mnemonic = "${required}": change that line first`)
   if (chosen === undefined) delete values[MNEMONIC]
   else values[MNEMONIC] = chosen
+}
+
+/** A leaked master key opens the mnemonics of all generations. @throws UsageError */
+export function requireUnusedWallet({ [MNEMONIC]: chosen, ...others }: Values): void {
+  const same = Object.keys(others).find(
+    (name) => isMnemonicName(name) && others[name]?.trim().split(/\s+/).join(' ') === chosen,
+  )
+  if (same !== undefined)
+    throw new UsageError(
+      `--mnemonic-file: these are the words of ${same}, which the old master key opens; generate new ones`,
+    )
 }
