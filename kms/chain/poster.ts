@@ -120,10 +120,10 @@ export async function readBalance(config: Providers, address: Address): Promise<
 /** Without `to`, the transaction creates a contract. @returns `undefined` if too few providers estimate it. */
 export async function readGasEstimate(
   config: Providers,
-  { to, data }: { to?: Address; data: Hex },
+  { from, to, data, value }: Partial<Transaction> & { from?: Address },
 ): Promise<bigint | undefined> {
   const target = { providers: providersOf(config), signal: new AbortController().signal }
-  const params = [{ to, data }]
+  const params = [{ from, to, data, ...(value !== undefined && { value: numberToHex(value) }) }]
   return medianOf(config, await requestAll(target, 'eth_estimateGas', params, quorumRule(config)))
 }
 

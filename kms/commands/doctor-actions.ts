@@ -1,5 +1,6 @@
 /** What `kms doctor` and `kms deploy-log` do. Loaded only when one of them runs. @module */
 import { setTimeout as sleep } from 'node:timers/promises'
+import { lowerHex } from '../../sdk/bytes.ts'
 import type { ChainReader } from '../../sdk/chain/reader.ts'
 import { EigenxError, isEigenxError, refusalAsNothing } from '../../sdk/errors.ts'
 import { isLoopbackHost } from '../../sdk/loopback.ts'
@@ -131,9 +132,12 @@ async function runChecks(
     publicUrl: config.listen.publicUrl,
   })
   const members = await readMembers(deps, await deps.reader.latestBlock())
-  for (const step of joining)
-    if (step.next === REGISTER && members.includes(keys.signer.operator))
+  const { operator } = keys.signer
+  for (const step of joining.filter(({ next }) => next === REGISTER))
+    if (members.includes(operator))
       step.next = 'Wait: the registration counts once its block is final.'
+    else if (lowerHex(keys.account.address) !== operator)
+      step.next = `On the machine that has the key of the account ${operator}, run \`${REGISTER}\` with --key-file. That account needs ETH too.`
   const balance = await checkBalance(config, keys, members.length)
   const dependencies = await checkDependencies(deps.reader, config, report)
   const apps = await checkAppRegistry(deps.reader, config)

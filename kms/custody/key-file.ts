@@ -11,7 +11,7 @@ import { readFileBounded } from '../../sdk/node/files.ts'
 import { decodeText } from '../../sdk/node/text.ts'
 
 const KEY_BYTES = 32
-const MAX_KEY_FILE_BYTES = 4096
+export const MAX_KEY_FILE_BYTES = 4096
 const PASSWORD_VARIABLE = 'EIGENX_KEYSTORE_PASSWORD'
 
 /** For error messages: the file's purpose, and the setting or option that names it. */

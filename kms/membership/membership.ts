@@ -26,6 +26,7 @@ import {
 } from './active-output.ts'
 import type { MembershipDeps, OperatorReport } from './deps.ts'
 import { keyName, mayHold, surveyHolders } from './holders.ts'
+import { OTHER_KEY_HINT } from './signing-key.ts'
 
 /** One item of a checklist. `next` says what to do if it is not done. */
 export type ChecklistItem = {
@@ -74,7 +75,7 @@ export async function checkJoin(
     {
       done: keyMatches,
       text: 'the registered signing key is the one in the configuration',
-      next: 'Use the registered key: the registrar accepts another one only after kms leave and deregister.',
+      next: OTHER_KEY_HINT,
     },
     ...shares.flat(),
   ]

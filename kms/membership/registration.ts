@@ -34,6 +34,7 @@ import { statementDigest } from '../../sdk/protocol/digest.ts'
 import type { ChainStep } from '../chain/steps.ts'
 import type { OperatorKeys } from '../custody/signer.ts'
 import { holdsKey, registrationStatement, setOf } from './registration-key.ts'
+import { OTHER_KEY_HINT } from './signing-key.ts'
 
 export type RegistrationDeps = {
   reader: Pick<ChainReader, 'chainId' | 'call' | 'latestBlock'>
@@ -155,7 +156,7 @@ async function keyStep(
   if (isRegistered) {
     if (await holdsKey(deps.reader, deps.contracts, { operator, key: signingKey, block }))
       return { name: 'key', text }
-    throw refuse('the key registrar holds another key of this operator; it must be removed first')
+    throw refuse('the key registrar holds another key of this operator', OTHER_KEY_HINT)
   }
   const { statement, keyData } = registrationStatement(
     { chainId: deps.reader.chainId, ...deps.contracts },

@@ -6,6 +6,9 @@ import { signingKeyId } from '../epoch/rules/member-list.ts'
 export const USE_REGISTERED_KEY =
   'Restore the registered signing key: without it, this operator can join no reshare or recovery.'
 
+export const OTHER_KEY_HINT =
+  'Use the registered signing key. If that key is lost or stolen, a new operator must take the seat: see docs/how-to/replace-an-operator.md.'
+
 /** @returns `undefined` if the keys are equal, or if the operator is not known to be registered. */
 export function findWrongSigningKey(
   set: Pick<OperatorSet, 'operators'> | undefined,

@@ -269,6 +269,11 @@ describe.runIf(runsCluster)('the production guide', { timeout: TIMEOUT_MS }, () 
     await follow('--values team/values.yaml', withImages)
     await follow('age -r')
     expect(hasPlainKeys()).toBe(false)
+    expect(await follow('kms register', undefined, DEPLOY)).toContain('done  member of')
+    const inCluster = await shell('helm get all kms')
+    for (const n of TEAM) expect(inCluster).not.toContain(read(`accounts/kms-${n}.key`).trim())
+    // No later step may need these keys.
+    await shell('rm -r accounts')
     await follow('eigenx-tee init', (text) =>
       text.replace(/registry.example.com\S+/, `${REGISTRY}/wallet:latest`),
     )
@@ -372,7 +377,7 @@ describe.runIf(runsCluster)('the production guide', { timeout: TIMEOUT_MS }, () 
 
     await addVolume(cluster, 'kms-5', 'ReadWriteOncePod', NAMESPACE)
     await onPage('helm get values')
-    expect(await onPage('network replace')).toContain(`ETH of ${stolen} back`)
+    expect(await onPage('network replace')).toMatch(/sent {2}(0\.9|1\.0)\d+ ETH of 0x\w{40} back/)
     // The stolen operator still runs, and responds at the URL of its successor.
     await expectSameMnemonic()
     await onPage('kms apply')
@@ -399,21 +404,24 @@ describe.runIf(runsCluster)('the production guide', { timeout: TIMEOUT_MS }, () 
       (text) => text.replace('kms.example', `${NODE_ADDRESS}:${portOf(5)}`),
       HANDOVER,
     )
-    const [newcomer = ''] = /0x\w{40}/.exec(printed) ?? []
+    const [newcomer = '', payer] = printed.match(/0x\w{40}/g) ?? []
+    await follow('kms serve', (text) => `${text} > operator.log 2>&1 &`, HANDOVER)
     const handOver = (old: string) =>
-      follow(
-        '--with',
-        (text) => `OLD=${old} NEW=${newcomer}\n${text.replace('0.05', '1')}`,
-        REPLACE,
-      )
+      follow('--with', (text) => `OLD=${old} NEW=${newcomer}\n${text}`, REPLACE)
     const [founder, recent] = await Promise.all([3, 4].map(reportOf))
     await follow('helm get values', undefined, REPLACE)
     await expect(handOver(founder.operator)).rejects.toThrow('members for seven days')
     await handOver(recent.operator)
+    await follow('kms register', undefined, HANDOVER)
+    await follow(
+      'anvil_setBalance',
+      (text) => `CURL_CA_BUNDLE=tls.crt ${text.replace('0x…', `${payer}`)}`,
+      HANDOVER,
+    )
+    await shell(`eigenx-tee network members --add ${newcomer}`)
+    await follow('kms apply', undefined, HANDOVER)
     await follow('kms apply', undefined, REPLACE)
     await syncVolumes()
-    await follow('kms apply', undefined, HANDOVER)
-    await follow('kms serve', (text) => `${text} --register > operator.log 2>&1 &`, HANDOVER)
     await shell('eigenx-tee kms doctor --config operator/operator.toml --timeout 240')
 
     expect(await cluster.kubectl('get', 'statefulsets', '-o', 'name')).toMatch(

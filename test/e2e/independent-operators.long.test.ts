@@ -99,7 +99,6 @@ test('an empty chain gets four operators with a key, a published and upgraded ap
     const said = await follow(terminal, 'kms init', (text) =>
       text.replace('https://kms.example', `${url} --backup-to ${recipient}`),
     )
-    await terminal.run(blockWith('openssl rand'))
     return { folder, terminal, url, address: /The operator is (0x\w{40})/.exec(said)?.[1] ?? '' }
   }
   const applyList = (seats: readonly Seat[]) =>

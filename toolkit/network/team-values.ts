@@ -1,8 +1,10 @@
-/** `team/values.yaml`: the operators of one team, as values of the chart. It holds their keys. @module */
+/** `team/values.yaml`: the operators of one team, as values of the chart. It holds their signing and store keys. @module */
 import { randomBytes } from 'node:crypto'
+import { dirname, join } from 'node:path'
 import { generatePrivateKey, privateKeyToAddress } from 'viem/accounts'
 import { type Document, parseDocument, stringify } from 'yaml'
 import * as z from 'zod'
+import type { ListedMember } from '../../kms/config/member-list.ts'
 import { isBootstrapUrl } from '../../kms/network/file.ts'
 import { bytesToHex, lowerHex } from '../../sdk/bytes.ts'
 import { parseSocket } from '../../sdk/chain/operators.ts'
@@ -15,11 +17,17 @@ const NUMBERS = ['1', '2', '3', '4'] as const
 export const SHARED_ADDRESS = `0x${'0'.repeat(40)}`
 export const SHARED_URL = 'https://operator.invalid'
 
-/** The keys are secret, in hex. */
+/** `address` is the operator's account. The keys are secret, in hex. */
 export type TeamOperator = { address: Address; url: string; signingKey: string; storeKey: string }
 
 const key = z.string().regex(/^[0-9a-f]{64}$/)
-const Saved = z.object({ url: z.string(), signingKey: key, storeKey: key })
+const account = z.templateLiteral(['0x', z.string().regex(/^[0-9a-fA-F]{40}$/)])
+const Saved = z.object({
+  address: account.optional(),
+  url: z.string(),
+  signingKey: key,
+  storeKey: key,
+})
 const Values = z.object({ network: z.string(), operators: z.record(z.enum(NUMBERS), Saved) })
 
 const number = z.string().regex(/^[1-9]\d{0,3}$/)
@@ -35,11 +43,15 @@ const Seats = z.object({
   ),
 })
 
-const HEADER = `# SECRET: this file alone gives the master key, and so every app's key, without any volume or backup.
+const HEADER = `# SECRET: the keys of all your operators. Treat a theft of this file as a leak of the master key.
 # Keep it only encrypted. Whoever can read Helm's Secrets in the operators' namespace has it too.
 `
+/** Also matches the wording of earlier versions. */
+const ANY_HEADER = /^# SECRET: .*\r?\n# Keep it only encrypted.*\r?\n/
 /** Quoted, because Helm would read an address, or a key of digits, as a number. */
 const STYLE = { defaultStringType: 'QUOTE_DOUBLE', defaultKeyType: 'PLAIN', lineWidth: 0 } as const
+
+export const teamFolder = (networkFile: string): string => join(dirname(networkFile), 'team')
 
 export const isOrigin = (url: string): boolean => isBootstrapUrl(url) && new URL(url).origin === url
 
@@ -57,29 +69,35 @@ export function teamUrls(pattern: string): string[] {
   )
 }
 
+export const addressOf = (key: string): Address => lowerHex(privateKeyToAddress(`0x${key}`))
+
+export const hasSeparateAccount = ({ address, signingKey }: TeamOperator): boolean =>
+  address !== addressOf(signingKey)
+
+export const memberOf = ({ address, signingKey }: TeamOperator): ListedMember => ({
+  operator: address,
+  signingKey: addressOf(signingKey),
+})
+
 export function teamOperator(
   url: string,
-  { signingKey, storeKey }: Pick<TeamOperator, 'signingKey' | 'storeKey'>,
+  { address, signingKey, storeKey }: Omit<z.infer<typeof Saved>, 'url'>,
 ): TeamOperator {
-  return { address: lowerHex(privateKeyToAddress(`0x${signingKey}`)), url, signingKey, storeKey }
+  return { address: address ? lowerHex(address) : addressOf(signingKey), url, signingKey, storeKey }
 }
 
-export function formatTeamValues(network: string, operators: readonly TeamOperator[]): string {
+export function formatTeamValues(network: string, seats: readonly Seat[]): string {
   const values = {
     network,
     reloadGuests: true,
-    operators: Object.fromEntries(operators.map((o, i) => [NUMBERS[i], o])),
+    operators: Object.fromEntries(seats.map(({ number, ...seat }) => [number, seat])),
   }
   return HEADER + stringify(values, STYLE)
 }
 
 /** @throws UsageError, which quotes nothing of the text */
-export function parseTeamValues(
-  text: string,
-  path: string,
-  network: string,
-): z.infer<typeof Saved>[] {
-  const document = parseDocument(text, { logLevel: 'silent' })
+export function parseTeamValues(text: string, path: string, network: string): Seat[] {
+  const document = documentOf(text)
   const { data } = Values.safeParse(document.errors.length > 0 ? undefined : document.toJS())
   if (data === undefined)
     throw new UsageError(
@@ -87,7 +105,10 @@ export function parseTeamValues(
     )
   if (data.network !== network)
     throw new UsageError(`${path} belongs to another network; nothing was overwritten`)
-  return NUMBERS.map((n) => data.operators[n])
+  return NUMBERS.map((n) => ({
+    ...teamOperator(data.operators[n].url, data.operators[n]),
+    number: Number(n),
+  }))
 }
 
 /** `replaces` lets an interrupted replacement continue with the same keys. */
@@ -98,7 +119,7 @@ export type TeamSeats = { seats: readonly Seat[]; lastNumber: number }
 
 /** Every scalar stays text: `helm get values` prints addresses and keys without quotes. */
 const documentOf = (text: string): Document =>
-  parseDocument(text.replace(HEADER, ''), { schema: 'failsafe', logLevel: 'silent' })
+  parseDocument(text.replace(ANY_HEADER, ''), { schema: 'failsafe', logLevel: 'silent' })
 
 /** @throws UsageError, which quotes nothing of the text */
 export function parseSeats(text: string, path: string, network: string): TeamSeats {

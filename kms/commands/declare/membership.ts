@@ -31,7 +31,7 @@ export function addMembershipCommands(kms: Command): void {
       help(
         'Registers the signing key, the account as an operator, and its membership with listen.public_url as its URL. Completed steps are skipped. The node must already respond at that URL; run this again when the URL changes. The AVS may have an allowlist.',
         '$ eigenx-tee kms register --config operator.toml --dry-run',
-        '$ eigenx-tee kms register --config operator.toml && eigenx-tee kms doctor --config operator.toml',
+        '$ eigenx-tee kms register --config operator.toml --key-file ../account.key',
       ),
     )
     .action(async (options) => show((await registration()).register(options, print)))
@@ -43,7 +43,7 @@ export function addMembershipCommands(kms: Command): void {
       help(
         'Refused while the operator is in the active committee. The signing key stays in the key registrar and is reused if the operator returns.',
         '$ eigenx-tee kms leave --config operator.toml',
-        '$ eigenx-tee kms deregister --config operator.toml',
+        '$ eigenx-tee kms deregister --config operator.toml --key-file ../account.key',
       ),
     )
     .action(async (options) => show((await registration()).deregister(options, print)))

@@ -88,6 +88,10 @@ export function addOperatorCommands(kms: Command): void {
       'a network file, the operator.toml of a member, or mainnet or sepolia for EigenLayer’s contracts',
       'mainnet',
     )
+    .option(
+      '--account-key <file>',
+      'create the key of the operator’s account in this file, outside the folder (default: a key in the folder is also the account’s)',
+    )
     .option('--public-url <url>', 'where pods and the other operators reach this one')
     .option(
       '--rpc-url <url>',
@@ -108,14 +112,15 @@ export function addOperatorCommands(kms: Command): void {
       'after',
       help(
         'Key files get mode 600. The signing key is secp256k1, or BN254 with --curve bn254, in which case a separate secp256k1 key pays for transactions. "kms register" registers the signing key. Back up these keys: the store cannot be opened without them.',
-        '$ eigenx-tee kms init ./operator --network network.toml --public-url https://kms.example',
-        '$ eigenx-tee kms init ./operator --network sepolia && $EDITOR ./operator/operator.toml',
-        '$ eigenx-tee kms init ./operator --curve bn254',
+        '$ eigenx-tee kms init ./operator --account-key account.key --network network.toml --public-url https://kms.example',
+        '$ eigenx-tee kms init ./operator --account-key account.key --network sepolia && $EDITOR ./operator/operator.toml',
+        '$ eigenx-tee kms init ./operator --account-key account.key --curve bn254',
       ),
     )
-    .action(async (folder, options) =>
-      show((await import('../init.ts')).initFolder(folder, options)),
-    )
+    .action(async (folder, options) => {
+      const warn = (line: string): void => void process.stderr.write(`${line}\n`)
+      await show((await import('../init.ts')).initFolder(folder, options, warn))
+    })
 
   kms
     .command('doctor')

@@ -18,8 +18,9 @@ reloadGuests: false
 keysSecret: eigenx-tee-keys
 
 # Several operators of one team, as `eigenx-tee network create --team` writes them: by number, each with
-# address, url, signingKey and storeKey, and optionally maintenance. They share `config`, and keysSecret
-# is then optional. One Ingress has the hosts of all their URLs. `network replace` marks an entry as retired.
+# address, url, signingKey and storeKey, and optionally maintenance. The address is the account's, whose key
+# stays outside the cluster with --account-key. The operators share `config`, and keysSecret is then
+# optional. One Ingress has the hosts of all their URLs. An entry with `retired` gets no pod.
 operators: {}
 
 # A team's StatefulSets that keep their current pod, separated by spaces. ../upgrade-team.sh sets this.

@@ -1,4 +1,4 @@
-import { mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises'
+import { mkdtemp, readdir, readFile, rm, stat, symlink, writeFile } from 'node:fs/promises'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
@@ -53,6 +53,45 @@ beforeEach(async () => {
 afterEach(async () => {
   for (const cleanup of cleanups.splice(0)) await cleanup()
   await rm(folder, { recursive: true, force: true })
+})
+
+describe('kms init --account-key', () => {
+  it.each(['ecdsa', 'bn254'] as const)(
+    'leaves no key of the account in the folder: %s',
+    async (curve) => {
+      const [own, accountKey, warn] = [join(folder, 'op'), join(folder, 'op-keys/a.key'), vi.fn()]
+      const text = await initFolder(own, { ...SEPOLIA, curve, accountKey, json: true }, warn)
+      const key = toHex(await readKeyFile(accountKey, SIGNING_KEY))
+      const { address } = privateKeyToAccount(key)
+      const paying = join(own, curve === 'ecdsa' ? 'signing.key' : 'transaction.key')
+      const payer = privateKeyToAccount(toHex(await readKeyFile(paying, SIGNING_KEY))).address
+      expect(JSON.parse(text)).toMatchObject({ address, payer })
+      const files = await Promise.all((await readdir(own)).map((name) => readFile(join(own, name))))
+      expect(files.join()).toContain(`address = "${address.toLowerCase()}"`)
+      expect(text + files.join()).not.toContain(key.slice(2))
+      expect(warn).not.toHaveBeenCalled()
+    },
+  )
+
+  it('is named in a warning if it is missing', async () => {
+    const warn = vi.fn()
+    await initFolder(folder, SEPOLIA, warn)
+    expect(warn).toHaveBeenCalledWith(expect.stringContaining('without --account-key'))
+  })
+
+  it.each([
+    ['op/a.key', 'beside the signing key'],
+    ['op/..keys/a.key', 'beside the signing key'],
+    ['link/op/a.key', 'beside the signing key'],
+    ['keys/', 'the path of a file'],
+    ['taken.key', 'exists already'],
+  ])('refuses %s, and writes nothing', async (path, message) => {
+    await symlink(folder, join(folder, 'link'))
+    await writeFile(join(folder, 'taken.key'), '')
+    const options = { ...SEPOLIA, accountKey: join(folder, path) }
+    await expect(initFolder(join(folder, 'op'), options)).rejects.toThrow(message)
+    expect((await readdir(folder)).sort()).toEqual(['link', 'taken.key'])
+  })
 })
 
 describe('kms init', () => {

@@ -1,15 +1,18 @@
 /** `network create --team` and `network replace` on a real node. test/cluster/production.long.test.ts runs its operators. */
 import { generateIdentity, identityToRecipient } from 'age-encryption'
-import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest'
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { parse } from 'yaml'
+import * as poster from '../../../kms/chain/poster.ts'
 import { parseKmsConfig } from '../../../kms/config/operator-toml.ts'
 import { readOperatorSet } from '../../../sdk/chain/operators.ts'
 import { createChainReader } from '../../../sdk/chain/reader.ts'
+import { addressOf } from '../../../toolkit/network/team-values.ts'
 import { deployDevnet, devAddress, devKey } from '../../../toolkit/sim/contracts/deploy.ts'
 import { type Anvil, callNode, mineBlocks, startAnvil } from '../../kit/anvil.ts'
 import { type PruningProvider, startPruningProvider } from '../../kit/pruning-provider.ts'
 import { type Checkout, checkout, MASTER_PUBLIC_KEY } from '../release/kit.ts'
 
+const ACCOUNTS = '--account-key accounts/{n}.key'
 const TEAM = '--team https://kms-{n}.example --fund 0.05'
 let anvil: Anvil
 let founded: Checkout
@@ -59,6 +62,7 @@ it('registers the four saved operators after an interruption, and prints none of
   for (const key of keys) expect(printed).not.toContain(key)
   expect(printed).toMatch(/Your team will hold every share[\s\S]*without --backup-to/)
   expect(printed).toMatch(/gas .* ETH .*\n.*RPC .* million calls[\s\S]*sent /)
+  expect(printed).toContain('warning: without --account-key')
   expect(epoch.genesis).toBe(true)
   expect(founded.files['team/.gitignore']).toMatch(/^\*$/m)
 })
@@ -214,6 +218,10 @@ it.each<[string, string, (text: string) => string | undefined, string, string]>(
     `--name new ${TEAM} --backup-to age1x`,
     '--backup-to',
   ],
+  ['accounts have no team', 'network.toml', String, `--name new ${ACCOUNTS}`, 'goes with --team'],
+  ['the accounts come too late', 'network.toml', String, `${TEAM} ${ACCOUNTS}`, 'cannot change'],
+  ['the accounts share a file', 'network.toml', String, `${TEAM} --account-key a.key`, 'with {n}'],
+  ['the accounts are in team/', 'network.toml', String, `${TEAM} --account-key team/{n}`, 'beside'],
   ['there is no team to fund', 'network.toml', String, '--name new --fund 1', 'go with --team'],
 ])('sends and overwrites nothing if %s', async (_, file, change, flags, message) => {
   const { [file]: original, ...others } = founded.files
@@ -309,4 +317,109 @@ it('network replace continues with the saved keys, and returns the old operator�
   expect(Number(await callNode(anvil.url, 'eth_getBalance', [old.address, 'latest']))).toBeLessThan(
     1e15,
   )
+})
+
+describe('a team with --account-key', () => {
+  const FOUND = `network create --name apart ${TEAM} --exact-members`
+  const team = checkout()
+  let output: string
+  const balanceOf = async (address: string) =>
+    Number(await callNode(anvil.url, 'eth_getBalance', [address, 'latest'])) / 1e18
+  const membersOf = async (project: Checkout) =>
+    new Set(JSON.parse((await project.run('network members --json')).text).members)
+
+  /** The values, the member list and the registry agree on both addresses, and each signing key has the ETH. */
+  async function expectSeats(project: Checkout): Promise<void> {
+    const seats = operatorsOf(project).map(({ address, signingKey }) => ({
+      operator: address,
+      signingKey: addressOf(signingKey),
+    }))
+    const unlisted = String(project.files['network.toml']).replace(
+      /\[\[epoch\.exact.*\n.*\n.*/g,
+      '',
+    )
+    expect(await membersOf(project)).toEqual(new Set(seats))
+    expect(await membersOf(checkout({ 'network.toml': unlisted }))).toEqual(new Set(seats))
+    for (const { signingKey } of seats) expect(await balanceOf(signingKey)).toBeCloseTo(0.05, 2)
+  }
+
+  beforeAll(async () => {
+    await team.run('network create --name apart')
+    // As a Safe would: the second run must find the accounts that the first one's batch names.
+    const batch = await team.run(`${FOUND} ${ACCOUNTS} --from ${devAddress(0)}`)
+    team.files['accounts/1.key'] = `\ufeff${String(team.files['accounts/1.key']).trim()}\r\n`
+    const { code, text, said } = await team.run(`${FOUND} ${ACCOUNTS}`)
+    expect(code, said).toBe(0)
+    for (const { address } of operatorsOf(team)) expect(batch.text).toContain(address)
+    output = batch.text + batch.said + text + said
+  })
+
+  it('has each account’s key only in its own file', async () => {
+    await expectSeats(team)
+    for (const [i, { address }] of operatorsOf(team).entries()) {
+      const { [`accounts/${i + 1}.key`]: file, ...others } = team.files
+      const key = String(file).trim()
+      expect(addressOf(key)).toBe(address)
+      expect(output + Object.values(others).join()).not.toContain(key)
+    }
+    const { epoch } = parseKmsConfig(String(team.files['team/operator.toml']))
+    expect(new Set(epoch.exactMembers)).toEqual(await membersOf(team))
+    expect(output).not.toContain('without --account-key')
+  })
+
+  it('is not paid twice by a repeated command', async () => {
+    expect((await checkout(team.files).run(`${FOUND} ${ACCOUNTS}`)).code).toBe(0)
+    await expectSeats(team)
+  })
+
+  it('is told that network allow --fund does not reach the signing key', async () => {
+    const [{ address, signingKey } = expect.fail()] = operatorsOf(team)
+    const { said } = await team.run(`network allow ${address} --fund 1 --from ${devAddress(0)}`)
+    expect(said).toContain(addressOf(signingKey))
+  })
+
+  it.each([
+    [FOUND, {}, 'was created with --account-key'],
+    [`${FOUND} ${ACCOUNTS}`, { 'accounts/2.key': devKey(5) }, 'not the key of'],
+    ['network replace FIRST --fund 1 --force', {}, 'needs --account-key'],
+    [
+      `network replace FIRST --fund 1 --force ${ACCOUNTS}`,
+      { 'accounts/5.key': '' },
+      '5.key exists',
+    ],
+    ['network replace FIRST --fund 1 --force --account-key team/{n}', {}, 'beside'],
+  ])('sends and writes nothing: %s', async (line, changes, message) => {
+    const project = checkout({ ...team.files, ...changes })
+    const [files, before] = [{ ...project.files }, await sent()]
+    const { code, said } = await project.run(
+      line.replace('FIRST', operatorsOf(team)[0]?.address ?? ''),
+    )
+    expect([code, said]).toEqual([2, expect.stringContaining(message)])
+    expect([project.files, await sent()]).toEqual([files, before])
+  })
+
+  it.each([
+    ['with the old account’s key', () => team.files, 0],
+    ['without that key', () => ({ ...team.files, 'accounts/1.key': '' }), 1],
+    ['of a team that had no separate accounts', () => founded.files, 0],
+  ])('replaces and refunds a seat %s', async (_, files, left) => {
+    await revertAfterTest()
+    const project = checkout(files())
+    await project.run('network members')
+    const [old = expect.fail()] = operatorsOf(project)
+    await callNode(anvil.url, 'anvil_setBalance', [old.address, '0xde0b6b3a7640000'])
+    const line = `network replace ${old.address} --force --fund 0.05 ${ACCOUNTS}`
+    // So dear a transfer stops the command between the registration and the signing key's funding.
+    const estimate = vi.spyOn(poster, 'readGasEstimate').mockResolvedValue(10n ** 18n)
+    const stopped = await project.run(line).finally(() => estimate.mockRestore())
+    expect([stopped.code, stopped.said]).toEqual([2, expect.stringContaining('left nothing')])
+    const { code, said } = await project.run(line)
+    expect([code, said.includes('keeps 1.00 ETH')], said).toEqual([0, left === 1])
+    await expectSeats(project)
+    const key = String(project.files['accounts/5.key']).trim()
+    expect(operatorsOf(project)[3]).toMatchObject({ address: addressOf(key), url: old.url })
+    expect(project.files['team/values.yaml']).not.toContain(key)
+    expect(await balanceOf(addressOf(old.signingKey))).toBeCloseTo(0, 2)
+    expect(await balanceOf(old.address)).toBeCloseTo(left, 2)
+  })
 })

@@ -32,10 +32,16 @@ replicas: 1
 `
 const parse = (text: string) => parseSeats(text, 'values.yaml', '1:0xab')
 
-it('every version of team/values.yaml says once that it alone gives the master key', () => {
+it('every version of team/values.yaml says once how secret it is', () => {
   const founded = formatTeamValues('1:0xab', [seatOf(1)])
-  for (const text of [founded, withSeat(founded, seatOf(5)), withoutSeat(FROM_HELM, seatOf(1))])
-    expect(text.match(/alone gives the master key.*\n.*Helm's Secrets/g)).toHaveLength(1)
+  const older = founded.replace(/SECRET: .*/, 'SECRET: this file alone gives the master key')
+  for (const text of [
+    founded,
+    withSeat(older, seatOf(5)),
+    withSeat(founded, seatOf(5)),
+    withoutSeat(FROM_HELM, seatOf(1)),
+  ])
+    expect(text.match(/SECRET: .* the master key.*\n.*Helm's Secrets/g)).toHaveLength(1)
 })
 
 it.each([
@@ -52,9 +58,15 @@ it.each([
   expect(parse(removed)).toEqual({ seats: [seatOf(1)], lastNumber: 5 })
 })
 
+it('a seat’s account is the address in the values, also without quotes', () => {
+  const { seats } = parse(FROM_HELM.replace(address, `0x${'0A'.repeat(20)}`))
+  expect(seats).toEqual([{ ...seatOf(1), address: `0x${'0a'.repeat(20)}` }])
+})
+
 it.each([
   ['age-encryption.org/v1\n', "does not have a team's operators"],
   [FROM_HELM.replace(signingKey, signingKey.slice(1)), "does not have a team's operators"],
+  [FROM_HELM.replace(address, address.slice(0, -1)), "does not have a team's operators"],
   [FROM_HELM.replace('1:0xab', '2:0xab'), 'another network'],
 ])('refuses other values: %#', (text, message) => {
   expect(() => parse(text)).toThrow(message)

@@ -16,7 +16,7 @@ beforeAll(() => {
   const chain = { latestBlock: async () => ({}), close: () => {} }
   vi.spyOn(reader, 'createChainReader').mockReturnValue(chain as never)
   vi.spyOn(registration, 'readMembers').mockResolvedValue([])
-  vi.spyOn(administer, 'allowOperators').mockResolvedValue({ status: 'unsigned' } as never)
+  vi.spyOn(administer, 'administer').mockResolvedValue({ status: 'unsigned' } as never)
 })
 afterAll(() => void vi.restoreAllMocks())
 

@@ -88,6 +88,10 @@ export function addNetworkCommands(program: Command, { io, exit }: Context): voi
     )
     .option('--fund <eth>', 'with --team: the balance to give each operator, for gas', parseEther)
     .option(
+      '--account-key <file>',
+      'with --team: create the key of each operator’s account in this file, with {n} for its number (default: the signing key is also the account’s)',
+    )
+    .option(
       '--backup-to <recipient>',
       'with --team: back up shares to this age key; repeatable (default with --image: team, the secrets’ recipients)',
       collect,
@@ -102,7 +106,7 @@ export function addNetworkCommands(program: Command, { io, exit }: Context): voi
       help(
         'Checks the chain and the RPC providers, and prints what founding and a year cost. Then deploys an operator registry, and the EpochLog and app registry if the chain lacks them. The same options always give the same addresses, so the command can be repeated after an interruption. The contracts are unaudited and cannot be upgraded.',
         '$ eigenx-tee network create --rpc-url https://… --key-file ~/.config/eigenx-tee/owner.key --measurements guest.txt',
-        "$ eigenx-tee network create --key-file ~/.config/eigenx-tee/owner.key --measurements guest/measurements.toml --team 'https://kms-{n}.example.com' --fund 0.05",
+        "$ eigenx-tee network create --key-file ~/.config/eigenx-tee/owner.key --measurements guest/measurements.toml --team 'https://kms-{n}.example.com' --fund 0.05 --account-key ~/.config/eigenx-tee/accounts/kms-{n}.key",
       ),
     )
     .action(async (options) => (await handlers()).create(io, options))
@@ -147,13 +151,17 @@ export function addNetworkCommands(program: Command, { io, exit }: Context): voi
       addressArgument('--with'),
     )
     .option('--url <url>', 'of the team’s new operator (default: that of the old one)')
+    .option(
+      '--account-key <file>',
+      'the team’s account keys, with {n} for an operator’s number: creates the new operator’s, and refunds the old one’s if the file is there',
+    )
     .option('--fund <eth>', 'the balance to give the new operator, for gas', parseEther)
     .option('--force', 'even if too few operators or key shares remain for a reshare')
     .addHelpText(
       'after',
       help(
         'Changes the registry, the member list of the network file, and team/values.yaml. The ETH of a team’s old operator goes to the owner. The old share stays valid until the reshare: see docs/how-to/replace-an-operator.md. The command can be repeated after an interruption.',
-        '$ eigenx-tee network replace 0x… --fund 0.05 --key-file ~/.config/eigenx-tee/owner.key',
+        '$ eigenx-tee network replace 0x… --fund 0.05 --account-key ~/.config/eigenx-tee/accounts/kms-{n}.key --key-file ~/.config/eigenx-tee/owner.key',
       ),
     )
     .action(async (operator, options) => (await handlers()).replace(io, operator, options))
