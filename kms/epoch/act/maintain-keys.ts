@@ -5,6 +5,7 @@ import {
   hasInvalidShare,
   isInUse,
   isRotationDue,
+  isSettling,
   renumberKeys,
   repairKeyNumbers,
   retiredKeys,
@@ -34,10 +35,12 @@ export async function maintainKeys(cache: EpochCache): Promise<void> {
   // The clock may have been set back since the number was noted.
   const lost = isPossible(lostSequence + 1, now) ? lostSequence : -1
   const isLost = lost >= sequence
-  const isOld = isRotationDue(keys, state, keyRotationSeconds, now, keyCreatedAt)
+  // A key that is about to be used stays, so that its wait is seen to end.
+  const isOld =
+    isRotationDue(keys, state, self.options, now, keyCreatedAt) && !isSettling(keys, state, pending)
   // With ever new keys, peers would agree on none, and return to the last. But a key that was loaded
   // may come from a restored disk, and have been erased before.
-  if (isLost && keyCreatedAt !== undefined && !isInUse(keys, state)) {
+  if (isLost && !isOld && keyCreatedAt !== undefined && !isInUse(keys, state)) {
     cache.keys = await renumberKeys(deps, keys, (other) => other === sequence, lost + 1)
   } else if (isLost || isOld || hasInvalidShare(keys, state)) {
     cache.keys = await rotateEncryptionKey(deps, keys, lost)

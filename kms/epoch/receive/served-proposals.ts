@@ -15,7 +15,6 @@ import {
   recordsOf,
 } from '../../../sdk/protocol/terms.ts'
 import { type EpochCache, withCurrentUrls } from '../memory/cache.ts'
-import { readDealtKeys } from '../memory/dealt-keys.ts'
 import { fetchBlobs } from '../memory/fetch-blobs.ts'
 import { isSameRecord } from '../rules/key-numbers.ts'
 import { isConfirmed, learnEncryptionKey } from './peer-keys.ts'
@@ -37,20 +36,21 @@ export async function isBackedByUrls(
     .filter((key) => key.operator !== cache.runtime.self.operator && !isConfirmed(cache, key))
     .flatMap(({ operator }) => registered.get(operator) ?? [])
   await Promise.allSettled(unconfirmed.map((peer) => learnEncryptionKey(cache, peer)))
-  if (!(await disputesKeys(cache, proposal))) return true
+  if (!disputesKeys(cache, proposal)) return true
   const members = proposal.terms.members.flatMap(({ address }) => registered.get(address) ?? [])
   return (await fetchBlobs(cache, [hash], members)).has(hash)
 }
 
-/** Whether the proposal has another record for some member than this node has. */
-async function disputesKeys(cache: EpochCache, { terms, records }: Proposal): Promise<boolean> {
-  const { deps, self } = cache.runtime
-  const stored = await readDealtKeys(deps.store)
+/**
+ * Whether the proposal has another record for some member than this process has learned. A stored
+ * record does not count, because the member's URL may have served a newer one before a restart.
+ */
+function disputesKeys(
+  { runtime, keys, peerKeys }: EpochCache,
+  { terms, records }: Proposal,
+): boolean {
   return terms.members.some(({ address, encryptionKey }, i) => {
-    const known =
-      address === self.operator
-        ? cache.keys.record
-        : (cache.peerKeys.get(address) ?? stored.get(address))
+    const known = address === runtime.self.operator ? keys.record : peerKeys.get(address)
     if (known === undefined) return !isAbsent({ encryptionKey })
     return !isSameRecord(known, { encryptionKey, sequence: records[i]?.sequence ?? 0 })
   })

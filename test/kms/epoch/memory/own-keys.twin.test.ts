@@ -84,15 +84,25 @@ describe('key rotation', () => {
     return { deps, old, current, dealtTo }
   }
 
-  it('is due when the announced key is in use and old enough', async () => {
+  it('is due when the announced key is old enough, and for an unused key after 16 timeouts at least', async () => {
     const { old, current, dealtTo } = await keys()
     const { sequence } = current.record
     const isDue = (state: NodeState, seconds: number, rotation = 100) =>
-      isRotationDue(current, state, rotation, 1000 * (sequence + seconds))
+      isRotationDue(
+        current,
+        state,
+        { keyRotationSeconds: rotation, attemptMs: 10_000 },
+        1000 * (sequence + seconds),
+      )
     const used = stateOf([winnerOf(0, dealtTo(current))])
     expect([isDue(used, 99.9), isDue(used, 100), isDue(used, 1e9, 0)]).toEqual([false, true, false])
     expect(isDue(stateOf([winnerOf(0, dealtTo(old))]), 100)).toBe(false)
-    expect(isDue(stateOf([winnerOf(0, { members: [] })]), 100)).toBe(false)
+    const left = stateOf([winnerOf(0, { members: [] })])
+    expect([isDue(left, 159), isDue(left, 160), isDue(left, 160, 200)]).toEqual([
+      false,
+      true,
+      false,
+    ])
     expect(isDue(stateOf([winnerOf(0, dealtTo(current))], { finalTime: 0 }), 100)).toBe(false)
   })
 
@@ -100,7 +110,14 @@ describe('key rotation', () => {
     const { current, dealtTo } = await keys()
     const used = stateOf([winnerOf(0, dealtTo(current))])
     const now = current.record.sequence - 1_000
-    const isDue = (createdAt?: number) => isRotationDue(current, used, 100, 1000 * now, createdAt)
+    const isDue = (createdAt?: number) =>
+      isRotationDue(
+        current,
+        used,
+        { keyRotationSeconds: 100, attemptMs: 10_000 },
+        1000 * now,
+        createdAt,
+      )
     expect([undefined, now + 1, now, now - 99, now - 100].map(isDue)).toEqual([
       true,
       true,
@@ -127,7 +144,13 @@ describe('key rotation', () => {
     const { sequence } = old.record
     const state = stateOf([winnerOf(0, dealtTo(old))])
     const since = async (from: Pick<EncryptionKeys, 'secrets'>, known?: number) =>
-      waitingSince(await rotateEncryptionKey(deps, from, 4e9), state, 100, sequence + 500, known)
+      waitingSince(
+        await rotateEncryptionKey(deps, from, sequence + 400),
+        state,
+        100,
+        sequence + 500,
+        known,
+      )
     expect(await since(current)).toBe(current.record.sequence)
     expect(await since(old)).toBe(sequence + 100)
     expect(await since(old, sequence + 7)).toBe(sequence + 7)

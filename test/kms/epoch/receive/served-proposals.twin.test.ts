@@ -10,7 +10,7 @@ import {
   proposalStatement,
 } from '../../../../sdk/protocol/terms.ts'
 import { DOMAIN } from '../kit.ts'
-import { openMembers, proposalNow } from '../members.ts'
+import { copyOf, openMembers, proceed, proposalNow } from '../members.ts'
 import { forgeRecord, THIEF_KEY } from '../thief.ts'
 import { serveBlob } from '../world.ts'
 
@@ -66,6 +66,17 @@ describe('a proposal', () => {
       isBackedByUrls(d.cache, one, hash, set.world.chain.members),
     )
     expect(await Promise.all(results)).toEqual([true, false])
+  })
+
+  it('is not backed by the records that a restarted node has stored', async () => {
+    const { set, a, d, naming, rotate } = await begin()
+    await proceed(set.world, set.members, () => d.cache.runtime.state().log.winners.length === 1)
+    const bytes = await naming(a.cache.keys.record)
+    await rotate()
+    const { cache } = await copyOf(set, d)
+    expect(
+      await isBackedByUrls(cache, parseProposal(bytes), blobHash(bytes), set.world.chain.members),
+    ).toBe(false)
   })
 
   it('with a key that its proposer saw first costs one request, for that key', async () => {
