@@ -81,7 +81,8 @@ export const floodRows: Measure = async (proxy, operator, honest) => {
   ]
   const direct = `http://${UPSTREAM}:${operator.port}`
   return [
-    ...proxied.map((row) => ({ ...row, budget: 2 })),
+    // Traefik needs a core of its own in a flood, and here it shares the operator's.
+    ...proxied.map((row) => (proxy === 'nginx' ? { ...row, budget: 2 } : row)),
     await flood(`chunks, without ${proxy}`, () => sendRaw(direct, chunks)),
   ]
 }
