@@ -34,6 +34,7 @@ export const LONG_TESTS: Readonly<Record<'extended' | 'system' | 'devnet', reado
     'boot/volume.',
     'cluster/chart.',
     'cluster/compose.',
+    'cluster/data.',
     'cluster/disk-server.',
     'cluster/production.',
     'cluster/rollouts.',
