@@ -39,7 +39,7 @@ import { toWorkload, type Workload } from './workload.ts'
 export const SECRETS_LINE: Line = ['secrets', PHRASES.secrets]
 const OTHER_FILES = failed('discloses other files than those that it pins')
 const PASSED = {
-  code: passed('runs only its images, with the settings that are shown'),
+  code: passed('runs only its images, with known settings'),
   custody: passed('admits only its pinned code'),
   identity: passed('uses this app’s key'),
 }

@@ -74,6 +74,10 @@ export const SETTING_CODES: Entries = {
     'A part of the deployment was missing or unreadable, so a difference from the release could go unnoticed.',
     'Supply what the message names, and [check again](../how-to/check-a-deployment.md).',
   ],
+  NO_TCB_GRACE: [
+    'The release’s pins give TDX hosts no grace period. Operators on Intel’s early channel refuse its pods on the day that Intel publishes a fix.',
+    'For a [grace period](../how-to/collateral.md#give-tdx-hosts-notice), remove `tdx_statuses` under `[pins]`, and `tcb-grace` from `refuse_marks`.',
+  ],
   OPTIONS_NOT_SAVED: [
     'This run had flags that `eigenx.release.toml` lacks, so another checkout would prepare another release.',
     'Write the printed lines under `[prepare]`.',

@@ -91,4 +91,8 @@ export const VOLUME_CODES: Entries = {
     'One container mounts a folder of the volume, and another can rename or delete that folder. The first container would go on writing to the old folder, and the next pod would lack those files.',
     'Let the other container change only the files inside the folder.',
   ],
+  VOLUME_WITH_KEYS: [
+    'A container mounts the persistent volume, and has `MNEMONIC` or access to the helper. A file that the host forges could make that container give away the app’s keys.',
+    'Remove `MNEMONIC` from the container, and leave the container out of `helper_access`. Otherwise keep code, settings and databases off the volume: see [Keep the keys away from the volume](../how-to/use-a-persistent-volume.md#keep-the-keys-away-from-the-volume).',
+  ],
 }
