@@ -5,7 +5,6 @@ import {
   hasInvalidShare,
   isInUse,
   isRotationDue,
-  isSettling,
   renumberKeys,
   repairKeyNumbers,
   retiredKeys,
@@ -35,9 +34,7 @@ export async function maintainKeys(cache: EpochCache): Promise<void> {
   // The clock may have been set back since the number was noted.
   const lost = isPossible(lostSequence + 1, now) ? lostSequence : -1
   const isLost = lost >= sequence
-  // A key that is about to be used stays, so that its wait is seen to end.
-  const isOld =
-    isRotationDue(keys, state, self.options, now, keyCreatedAt) && !isSettling(keys, state, pending)
+  const isOld = isRotationDue(keys, state, self.options, now, keyCreatedAt)
   // With ever new keys, peers would agree on none, and return to the last. But a key that was loaded
   // may come from a restored disk, and have been erased before.
   if (isLost && !isOld && keyCreatedAt !== undefined && !isInUse(keys, state)) {

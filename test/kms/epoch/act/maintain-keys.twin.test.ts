@@ -34,22 +34,13 @@ it('a report of a lost key replaces a loaded key, and then only renumbers the ne
   expect(stored.map(({ name }) => Number(name.id))).toEqual([loaded.sequence, 5e9 + 1])
 })
 
-it('an unused key expires, even if it is renumbered at every poll', async () => {
+it('the key of an operator without a share expires, even if it is renumbered at every poll', async () => {
   const { world, reportLost } = await begin()
   const { encryptionKey } = await reportLost(4e9)
   world.clock += 999_000
   expect((await reportLost(5e9)).encryptionKey).toEqual(encryptionKey)
   world.clock += 1_000
   expect((await reportLost(6e9)).encryptionKey).not.toEqual(encryptionKey)
-})
-
-it('a key does not expire while its first output settles', async () => {
-  const { world, members, cache } = await begin()
-  const { record } = cache.keys
-  await proceed(world, members, () => cache.runtime.view().pending.winners.length > 0)
-  world.clock += 5_000_000
-  await maintainKeys(cache)
-  expect(cache.keys.record).toEqual(record)
 })
 
 it('a stored key with an impossible number gets one that peers can parse', async () => {

@@ -84,7 +84,7 @@ describe('key rotation', () => {
     return { deps, old, current, dealtTo }
   }
 
-  it('is due when the announced key is old enough, and for an unused key after 16 timeouts at least', async () => {
+  it('is due when the announced key is old enough, unless it waits to replace another', async () => {
     const { old, current, dealtTo } = await keys()
     const { sequence } = current.record
     const isDue = (state: NodeState, seconds: number, rotation = 100) =>
@@ -96,7 +96,7 @@ describe('key rotation', () => {
       )
     const used = stateOf([winnerOf(0, dealtTo(current))])
     expect([isDue(used, 99.9), isDue(used, 100), isDue(used, 1e9, 0)]).toEqual([false, true, false])
-    expect(isDue(stateOf([winnerOf(0, dealtTo(old))]), 100)).toBe(false)
+    expect(isDue(stateOf([winnerOf(0, dealtTo(old))]), 1e9)).toBe(false)
     const left = stateOf([winnerOf(0, { members: [] })])
     expect([isDue(left, 159), isDue(left, 160), isDue(left, 160, 200)]).toEqual([
       false,
