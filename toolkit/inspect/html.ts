@@ -5,6 +5,7 @@
  */
 import { html, raw } from 'hono/html'
 import { PIN_KEYS } from '../../policy/judge/release.ts'
+import { PHRASES } from '../assessment/labels.ts'
 import { formatTime } from '../chain/status.ts'
 import { shorten } from '../terminal.ts'
 import { STYLE } from './html-style.ts'
@@ -51,14 +52,7 @@ const LINE_CLASSES: ReadonlyMap<string, string> = new Map([
   ['release', 'heading divider'],
 ])
 /** These lines of a release are only among the details of the Release check. */
-const BACKGROUND = [
-  'user',
-  'capabilities',
-  'agent policy',
-  'host adds variables',
-  'eigenx.toml',
-  'pin',
-]
+const BACKGROUND = ['user', 'capabilities', 'host adds variables', 'eigenx.toml', 'pin']
 /** Older ones are folded away. */
 const OPEN_RELEASES = 8
 
@@ -125,39 +119,46 @@ const table = (details: readonly Detail[]): Html =>
       html`<tr class="${LINE_CLASSES.get(label) ?? ''}"><th>${label}</th><td><code>${value}</code></td></tr>`,
   )}</table>`
 
+const fold = (summary: string, content: Html): Html =>
+  html`<details><summary>${summary}</summary>${content}</details>`
+
 function reviews({ reviews = [], isStrict }: Report): Html | '' {
   if (reviews.length === 0) return ''
   const isAllAccepted = reviews.every(({ isAccepted }) => isAccepted)
   const card = (review: ReviewEntry): Html => {
     const { hash, question, isAccepted, changes } = review
     const whole = table(withFirstRelease(review))
-    const settings =
-      changes || (isAccepted && !isAllAccepted)
-        ? html`${changes && table(changes)}<details><summary>The whole review, of ${nameReleases(review)}</summary>${whole}</details>`
-        : html`<p><small>${nameReleases(review)}</small></p>${whole}`
+    const isFolded = changes !== undefined || (isAccepted && !isAllAccepted)
+    const settings = isFolded
+      ? changes && table(changes)
+      : html`<p><small>${nameReleases(review)}</small></p>${whole}`
     const acceptance = html`${isAccepted ? 'Accepted with' : 'Once you have read it, pass'} <code>--accept ${hash}</code>`
     return html`<section class="card padded review ${isAccepted ? 'passed' : 'unknown'}">
   <p><b>${question}</b></p>${settings}
-  <p class="finding">${isStrict ? acceptance : html`${isAccepted && 'Accepted. '}For the whole review and its hash, pass <code>--strict</code>`}</p></section>`
+  <p class="finding">${isStrict ? acceptance : html`${isAccepted && 'Accepted. '}For the whole review and its hash, pass <code>--strict</code>`}</p>
+  ${isFolded && fold(`The whole review, of ${nameReleases(review)}`, whole)}</section>`
   }
   const open = reviews.some(({ changes }) => changes) ? CHANGES_TITLE : 'To review'
   return html`<h2>${isAllAccepted ? 'Accepted reviews' : open}</h2>${reviews.map(card)}`
 }
 
 /** The release behind the URL comes first, since it may be the previous one. */
-function running({ releases, liveRelease, sources }: Report): Html | '' {
+function running({ releases, liveRelease, sources, reviews = [] }: Report): Html | '' {
+  const hasChanges = reviews.some(({ changes }) => changes)
   const live = releases.filter(({ id }) => id === liveRelease)
   const shown = [...new Set([...live, ...releases.filter(({ state }) => state === 'current')])]
   if (shown.length === 0) return ''
   const card = ({ id, state, runs = [] }: ReleaseEntry): Html => {
     const lines = runs
+      // The lines from the agent policy on are not those of the last container.
+      .map((line): Detail => (line[0] === 'agent policy' ? ['pod', PHRASES.wholePod] : line))
       .filter(([label]) => !BACKGROUND.includes(label))
       .flatMap((line): Detail[] => [
         line,
         ...(line[0] === 'image' ? originOf(line[1], sources) : []),
       ])
     return html`<section class="card padded runs">
-  <p><b>Release ${id}</b> <span class="tag">${state === 'current' ? state : 'previous'}</span>${id === liveRelease && html` <span class="tag">serves this URL</span>`}</p>${table(lines)}</section>`
+  <p><b>Release ${id}</b> <span class="tag">${state === 'current' ? state : 'previous'}</span>${id === liveRelease && html` <span class="tag">serves this URL</span>`}</p>${hasChanges ? fold('All settings', table(lines)) : table(lines)}</section>`
   }
   return html`<h2>What does it run?</h2>${shown.map(card)}`
 }
@@ -250,7 +251,7 @@ function timeline({ releases, state, sources }: Report): Html | '' {
     ...changes.filter(([, line]) => !line.startsWith(`pin ${PIN_KEYS.initdata}=`)),
     ...images.flatMap((image) => originOf(image, sources)),
   ])}
-  ${runs.length > 0 && html`<details><summary>Everything that it runs</summary>${table(runs)}</details>`}
+  ${runs.length > 0 && fold('Everything that it runs', table(runs))}
 </li>`
   const items = releases.toReversed().map(item)
   const older = items.slice(OPEN_RELEASES)

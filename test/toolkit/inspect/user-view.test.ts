@@ -45,9 +45,12 @@ describe('with an earlier hash', () => {
     ],
   ])('both reports show %s, and no accepted setting', async (_, before, after, change) => {
     const { report, accepted, hashes } = await inspectAfter(before, after)
-    const [text, page] = [textOf(report), renderReport(report).split('<details>')[0] ?? '']
+    const [text, page] = [
+      textOf(report),
+      renderReport(report).replace(/<details.*?<\/details>/gs, ''),
+    ]
     for (const form of [text, page]) {
-      expect(form.split('Changed since the review that you accepted')[1]).toMatch(change)
+      expect(form.split(/Changed since the review that you accepted|--accept/)[1]).toMatch(change)
       expect(form).not.toContain('UNCHANGED')
     }
     expect(textOf(report, false)).toMatch(/^Review for.*UNCHANGED.*^Changed since/ms)
