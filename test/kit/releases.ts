@@ -20,6 +20,7 @@ export const RELEASES = [
   '7872362b',
   '3c7061ca',
   'b286ed7d',
+  '4196458b',
 ] as const
 export type Release = (typeof RELEASES)[number]
 

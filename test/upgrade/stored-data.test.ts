@@ -149,6 +149,7 @@ describe.each(RELEASES)('data of %s', (release) => {
     ...(since('7872362b') ? ['deployed/release'] : []),
     ...(since('3c7061ca') ? ['served/release'] : []),
     ...(since('b286ed7d') ? ['converted/release'] : []),
+    ...(since('4196458b') ? ['locked/release'] : []),
   ]
   test.each(folders)('the folder %s is accepted, unless its rule set was withdrawn', (folder) => {
     const initdata = parseInitdata(fixture.read(`${folder}/initdata.toml`))
@@ -187,8 +188,10 @@ describe.each(RELEASES)('data of %s', (release) => {
     fixture.withStore(1, async (store) => {
       const stored = [...(await loadOperatorSets(store))]
       const sets = new Map(stored.map(([hash, set]) => [hash, { ...set, ...set.block }]))
-      // This store has dropped its oldest epochs with their operator sets, which had the same members.
-      const dropped = release === 'b286ed7d' ? 2 : 0
+      // Later stores have dropped their oldest epochs with their operator sets, which had the same members.
+      const dropped = since('b286ed7d')
+        ? ((await stateOf(store)).log.winners[0]?.body.epoch ?? 0)
+        : 0
       const [members = expect.unreachable()] = sets.values()
       const log = fixture.entries.reduce((state, entry) => {
         const block = entry.epoch < dropped && decidingBlock(fixture.domain, state, entry)

@@ -34,6 +34,7 @@ import { recordConvertedApp } from './record-converted.ts'
 import { recordDeployedApp } from './record-deployed.ts'
 import { recordGuardedApp, recordMemberLists, recordPodVms } from './record-guarded.ts'
 import { recordBranches, recordExtension, recordVolumeRelease } from './record-guest.ts'
+import { recordLockedApp } from './record-locked.ts'
 import { IMAGE_CONFIG, recordNetwork, recordRotatedApp, recordSimulator } from './record-network.ts'
 import { recordClaim, recordServedApp } from './record-served.ts'
 import { recordEncryptedLogs, recordRepudiation, recordTeam } from './record-signed.ts'
@@ -60,6 +61,8 @@ const hasDeploy = has('toolkit/release/deploy')
 const hasDiskServer = has('helper/volume/server')
 /** From b286ed7d on. */
 const hasCompose = has('toolkit/compose')
+/** From 4196458b on. */
+const hasLockFile = has('toolkit/compose/lock.ts')
 const identity = await generateX25519Identity()
 const recipient = await identityToRecipient(identity)
 
@@ -93,6 +96,7 @@ try {
   if (hasDeploy) await recordDeployedApp({ devnet, write, cli })
   if (hasDiskServer) await recordServedFormats()
   if (hasCompose) await recordComposeFormats()
+  if (hasLockFile) await recordLockedApp({ devnet, write, cli })
   await recordOperators()
   await recordChain()
   if (has('kms/store/postgres.ts')) await recordPostgres()
