@@ -21,6 +21,7 @@ import { callTtrpc } from '../../../certs/agent/ttrpc.ts'
 import { parsePod } from '../../../helper/config/initdata-file.ts'
 import { runGuard } from '../../../helper/containers/guard.ts'
 import { readOutputMode } from '../../../helper/containers/output-mode.ts'
+import { NETWORK_FILE } from '../../../helper/containers/paths.ts'
 import { runRelay } from '../../../helper/containers/relay.ts'
 import { removeRoots } from '../../../helper/containers/root.ts'
 import {
@@ -165,6 +166,21 @@ describe('the guard', () => {
     expect(await guard(initdata)).toMatchObject({ output: 'relay' })
   })
 
+  it.each([
+    [[], true],
+    [['app'], true],
+    [undefined, false],
+  ])('with helper_access = %j, closing port 8006 is %s', async (helperAccess, isClosed) => {
+    const nsenter = vi
+      .mocked(spawnSync)
+      .mockClear()
+      .mockReturnValue({ status: 0 } as never)
+    await guard([tomlOf({ guardedStart: true, declaredPortsOnly: true, helperAccess })])
+    const rules = nsenter.mock.calls.slice(0, 2).map(([, , options]) => `${options?.input}`)
+    nsenter.mockReset()
+    expect(rules.map((text) => text.includes('8006'))).toEqual([isClosed, isClosed])
+  })
+
   it('gives the host plain output only if the release allows it', async () => {
     const files = ['cdi/eigenx-guard.json']
     expect(await guard([DENIED])).toEqual({ output: '/dev/null', files: [], reason: '' })
@@ -262,7 +278,7 @@ describe('the relay', () => {
       vi.stubEnv(name, String(value))
     const isRelayed = await runRelay(['init'], {
       folder: own,
-      socket: own,
+      socket: path('helper.sock'),
       cdhSocket: own,
       initdata: [path('initdata')],
     })
@@ -338,6 +354,24 @@ describe('the relay', () => {
     expect(readFileSync(source, 'utf8')).toMatch(
       /^127.0.0.1 localhost .*\n127.0.0.1 db\n::ffff:127.0.0.1 db\n$/s,
     )
+  })
+
+  it('mounts the helper’s socket read-only, and only in a container of helper_access', async () => {
+    const access = { guardedStart: true, declaredPortsOnly: true, helperAccess: ['app'] }
+    const toml = prepare({ podYaml: podYaml({}, [app, proxy]), ...access }).initdataToml
+    const own = mkdtempSync(join(folder, 'relay-'))
+    const linux = { namespaces: [{ type: 'network', path: join(own, NETWORK_FILE) }] }
+    writeFileSync(join(own, NETWORK_FILE), '')
+    const start = async (name: string) =>
+      (await relay({ own, toml, spec: { ...specOf(['/app'], name), linux } })).sent[0].mounts
+    expect(await start('app')).toMatchObject([
+      {
+        destination: '/run/eigenx',
+        source: join(own, 'pod'),
+        options: ['rbind', 'rprivate', 'ro'],
+      },
+    ])
+    expect(await start('proxy')).toEqual([])
   })
 
   it('does not give the container the agent’s output pipes if the release denies logs', async () => {
