@@ -3,16 +3,18 @@
  * CONTRIBUTING.md says when each tier runs.
  * @module
  */
-import { createHash } from 'node:crypto'
 import { readdirSync } from 'node:fs'
 import { readEnvironment } from '../sdk/environment.ts'
 
 export const TIERS = ['unit', 'simulation', 'devnet', 'system', 'extended'] as const
 export type Tier = (typeof TIERS)[number]
 
-/** The long simulations of the frozen epoch protocol. The tier `simulation` runs a sample of them. */
-const PROTOCOL_SIMULATIONS = ['kms/epoch/', 'tools/soak/']
-const SAMPLE_SIZE = 4
+/** The long simulations of the epoch protocol that `.ci/run` runs. The others are in the extended tier. */
+export const MAIN_SIMULATIONS: readonly string[] = [
+  'kms/epoch/keys-byzantine.',
+  'kms/epoch/parties.',
+  'kms/epoch/reshare-crash.',
+]
 
 /**
  * Long tests, by the start of their path below test/. The first tier that matches is the file's.
@@ -22,7 +24,8 @@ const SAMPLE_SIZE = 4
 export const LONG_TESTS: Readonly<Record<'extended' | 'system' | 'devnet', readonly string[]>> = {
   // Further boots of a kind of guest, further variants of what another tier covers, and the slowest walkthroughs.
   extended: [
-    ...PROTOCOL_SIMULATIONS,
+    'kms/epoch/',
+    'tools/soak/',
     'boot/firmware.',
     'boot/output.',
     'boot/podvm/azure.',
@@ -61,6 +64,7 @@ export const LONG_TESTS: Readonly<Record<'extended' | 'system' | 'devnet', reado
     'e2e/inspect.',
     'examples/',
     'helper/containers/filter.',
+    'helper/volume/mixing.',
     'kms/contracts/slither.',
     'kms/deploy/alerts.',
     'kms/deploy/chart.',
@@ -109,32 +113,16 @@ export function listTestFiles(): string[] {
 
 export function tierOf(path: string): Tier {
   if (!path.includes('.long.')) return path.includes('.twin.') ? 'simulation' : 'unit'
+  if (MAIN_SIMULATIONS.some((start) => path.startsWith(start))) return 'simulation'
   const listed = (['extended', 'system', 'devnet'] as const).find((tier) =>
     LONG_TESTS[tier].some((start) => path.startsWith(start)),
   )
   return listed ?? 'simulation'
 }
 
-/** @returns The long protocol simulations with the lowest SHA-256 of `SEED:PATH`. */
-function sampleSimulations(paths: readonly string[], seed: string): string[] {
-  const rank = (path: string): string =>
-    createHash('sha256').update(`${seed}:${path}`).digest('hex')
-  return paths
-    .filter((path) => path.includes('.long.'))
-    .filter((path) => PROTOCOL_SIMULATIONS.some((start) => path.startsWith(start)))
-    .sort((a, b) => (rank(a) < rank(b) ? -1 : 1))
-    .slice(0, SAMPLE_SIZE)
-}
-
 /** @returns The paths of the test files that these tiers run. */
-export function selectTestFiles(
-  tiers: readonly Tier[],
-  seed = readEnvironment('EIGENX_TEE_TEST_SEED') ?? '1',
-): string[] {
-  const paths = listTestFiles()
-  const sample = tiers.includes('simulation') ? sampleSimulations(paths, seed) : []
-  return paths.filter((path) => tiers.includes(tierOf(path)) || sample.includes(path))
-}
+export const selectTestFiles = (tiers: readonly Tier[]): string[] =>
+  listTestFiles().filter((path) => tiers.includes(tierOf(path)))
 
 /** @returns The tiers that this run includes: by default, all. */
 export function selectedTiers(names = readEnvironment('EIGENX_TEE_TEST_TIERS')): readonly Tier[] {

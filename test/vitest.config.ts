@@ -4,6 +4,7 @@ import { defaultExclude, defineConfig } from 'vitest/config'
 import { findStandIn } from '../scripts/checkout/stand-ins.ts'
 import { CountReporter } from './kit/count-reporter.ts'
 import { DeadlineReporter } from './kit/deadline-reporter.ts'
+import { FilterReporter } from './kit/filter-reporter.ts'
 import { SlowestFirst } from './kit/sequencer.ts'
 import { listTestFiles, selectedTiers, selectTestFiles } from './tiers.ts'
 import { twinsInVitest } from './twin/swap.ts'
@@ -59,7 +60,8 @@ export default defineConfig({
     setupFiles: ['test/kit/seed.ts'],
     // The long tests list each file with its duration, for the log of CI.
     reporters: [
-      process.argv.includes('.long.') ? 'default' : 'minimal',
+      selectedTiers().includes('unit') ? 'minimal' : 'default',
+      new FilterReporter(),
       new CountReporter(),
       new DeadlineReporter(12 * 60_000),
     ],

@@ -37,6 +37,12 @@ test('the release gets its files even if npm refuses a package', () => {
   expect(JSON.stringify(attach)).not.toContain('npm publish')
 })
 
+test('a tag is built only after the whole of .ci/run', () => {
+  const workflow = parse(readFileSync(join(FOLDER, 'publish.yml'), 'utf8')).jobs
+  expect(workflow.publish.needs).toBe('build')
+  expect(workflow[workflow.build.needs].steps).toContainEqual({ run: '.ci/run' })
+})
+
 /** Runs the script with an `npm` that prints its tiers and command, and fails at `failing`. */
 function runCi(tiers: string[], failing = 'nothing') {
   const folder = mkdtempSync(join(tmpdir(), 'eigenx-ci-'))

@@ -10,8 +10,25 @@ permissions:
   contents: read
 
 jobs:
+  # The system tier needs our own runner, as in ci.yml. No file from that runner is published.
+  test:
+    runs-on: [self-hosted, linux, x64]
+    timeout-minutes: 90
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          # The upgrade tests build earlier versions.
+          fetch-depth: 0
+          persist-credentials: false
+      - uses: actions/setup-node@820762786026740c76f36085b0efc47a31fe5020 # v7.0.0
+        with:
+          node-version: 20
+          package-manager-cache: false
+      - run: .ci/run
+
   # Runs the code of our dependencies, and so has no permission to publish.
   build:
+    needs: test
     runs-on: ubuntu-latest
     timeout-minutes: 40
     steps:
