@@ -3,10 +3,12 @@ import { stringify } from 'smol-toml'
 import { expect, test } from 'vitest'
 import { parseTable } from '../../../kms/network/file.ts'
 import { DAY_SECONDS } from '../../../sdk/time.ts'
+import { applySettings } from '../../../toolkit/network/settings.ts'
 import { withTcbNotice } from '../../../toolkit/network/tcb-notice.ts'
 import { tdxAuthority } from '../../certs/intel/kit.ts'
 import { makeRsa, TEST_TIME } from '../../kms/kit.ts'
 import { askTdx, COVERING, makeTdxBody, tdxWorld } from '../../kms/tdx-kit.ts'
+import { ioOf } from '../compose/follow-kit.ts'
 import { checkout } from '../release/kit.ts'
 
 const dateOf = (daysAgo: number) =>
@@ -48,7 +50,12 @@ test.each([
 test.each([
   ['tdx_statuses = ["UpToDate"]', true],
   ['refuse_marks = ["unhardened-boot", "tcb-grace"]\nmethods = ["eigenx-tdx"]', true],
-  ['tdx_statuses = ["UpToDate", "OutOfDate"]\nrefuse_marks = ["unhardened-boot"]', false],
+  ['tdx_statuses = ["UpToDate", "OutOfDate"]', true],
+  ['tdx_statuses = ["ConfigurationNeeded", "OutOfDate", "TDRelaunchAdvised"]', true],
+  [
+    'tdx_statuses = ["UpToDate", "OutOfDate", "TDRelaunchAdvised"]\nrefuse_marks = ["unhardened-boot"]',
+    false,
+  ],
   ['refuse_marks = ["tcb-grace"]\nmethods = ["eigenx-snp"]', false],
 ])('NO_TCB_GRACE for the pins %j is %s', async (pins, isWarned) => {
   const { code, text, said } = await checkout({ 'eigenx.release.toml': `[pins]\n${pins}` }).prepare(
@@ -56,4 +63,16 @@ test.each([
   )
   expect(code, text + said).toBe(0)
   expect(text.includes('NO_TCB_GRACE')).toBe(isWarned)
+})
+
+test.each([
+  ['attestation.tdx.grace_days=30', true, withTcbNotice({})],
+  ['attestation.tdx.allowed_advisories=[]', true, withTcbNotice({})],
+  ['collateral.intel_channel="early"', true, {}],
+  ['attestation.tdx.grace_days=30', false, {}],
+  ['collateral.refresh_hours=12', false, withTcbNotice({})],
+])('after --set %s, the warning of lost notice is %s', async (line, isWarned, network) => {
+  const said: string[] = []
+  await applySettings(ioOf({}, said), network, { set: [line] })
+  expect(said.join().includes('a year sooner')).toBe(isWarned)
 })

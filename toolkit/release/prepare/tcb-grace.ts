@@ -5,6 +5,12 @@ import type { Finding } from '../../../policy/types.ts'
 import { rowOfMethod } from '../../../sdk/wire/platforms.ts'
 import { pinItems } from '../../chain/pins.ts'
 
+/** The statuses that a host with this status, in lower case, can have during a grace period. */
+function listInGrace(status: string): string[] {
+  const suffix = status.includes('configuration') ? 'configurationneeded' : ''
+  return [`outofdate${suffix}`, `tdrelaunchadvised${suffix}`]
+}
+
 /** @param path - Of the release settings. */
 export function checkTcbGrace(
   publicEnv: Readonly<Record<string, string>>,
@@ -14,10 +20,11 @@ export function checkTcbGrace(
   if (methods.length > 0 && !methods.some((one) => rowOfMethod(one)?.processor === 'tdx')) return []
   const statuses = pinItems(publicEnv[PIN_KEYS.tdxStatuses])
   const remedies: string[] = []
-  if (statuses.length > 0 && !statuses.includes('outofdate')) remedies.push('the pin tdx_statuses')
+  if (statuses.flatMap(listInGrace).some((status) => !statuses.includes(status)))
+    remedies.push('the pin tdx_statuses')
   if (pinItems(publicEnv[PIN_KEYS.refusedMarks]).includes('tcb-grace'))
     remedies.push('tcb-grace from the pin refuse_marks')
   if (remedies.length === 0) return []
-  const message = `This release gives TDX hosts no grace period. Operators on Intel’s early channel refuse its pods on the day that Intel publishes a fix, up to a year before other pods. For a grace period, remove ${remedies.join(', and ')}.`
+  const message = `This release gives TDX hosts no grace period. Operators on Intel’s early channel can refuse its pods on the day that Intel publishes a fix, up to a year before other pods. For a grace period, remove ${remedies.join(', and ')}.`
   return [makeFinding('warn', 'NO_TCB_GRACE', `${path}#pins`, message)]
 }
