@@ -1,5 +1,5 @@
 /** What converting a Compose file again adds to `deploy`. The files are in memory, and the registry responds at once. @module */
-import { converted, IMPORT } from '../test/toolkit/compose/follow-kit.ts'
+import { converted, IMPORT, STRICT } from '../test/toolkit/compose/follow-kit.ts'
 import { median } from './devnet.ts'
 import type { Row } from './row.ts'
 
@@ -18,6 +18,7 @@ export async function composeRows(): Promise<Row[]> {
     volumes: [./${name}.conf:/etc/app.conf, /data]
 `
   const app = await converted({
+    ...STRICT,
     'compose.yaml': `services:\n${names.map(service).join('')}`,
     '.env': variablesOf('SHARED'),
     ...Object.fromEntries(names.map((name) => [`${name}.env`, variablesOf(name.toUpperCase())])),

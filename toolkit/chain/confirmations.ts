@@ -130,6 +130,8 @@ const TABLE = {
   'file-answers': { since: '0.10', optIns: [] },
   /** `${sealed.NAME}` in a mounted file of a Compose app is filled, which changes the initdata. */
   'file-placeholders': { since: '0.10', optIns: [] },
+  /** A Compose app's mounted script is refused if Linux cannot read its first line. */
+  'script-line-ends': { since: '0.10', optIns: [] },
 } as const satisfies Record<string, Row | Rule>
 
 export type Check = keyof typeof TABLE

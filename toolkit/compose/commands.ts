@@ -1,6 +1,8 @@
 /** A service's commands: `entrypoint`, `command`, its health check and its hooks. @module */
 import type { ImageConfig } from '../../policy/prepare/container.ts'
 import { holdsCredential } from '../secrets/detector.ts'
+import { checkResolver } from './contents.ts'
+import { checkInterpolated } from './placeholders.ts'
 import { type Fields, type Reader, show } from './reader.ts'
 import { escapeDollars } from './sealing.ts'
 import { MARK } from './secrets.ts'
@@ -80,7 +82,10 @@ function formatWords(
       ''
     )
   })
-  if (holdsCredential('', formatted.join(' '))) reader.differ('credential', reader.place(node.key))
+  const [text, place] = [formatted.join(' '), reader.place(node.key)]
+  checkResolver(reader, place, text)
+  checkInterpolated(reader, node, place, text)
+  if (holdsCredential('', text)) reader.differ('command-credential', place)
   return formatted
 }
 

@@ -29,6 +29,7 @@ import {
 } from './settings.ts'
 import { listOverrideFiles, variableOrigin } from './sources.ts'
 import { orderDependencies, reportOrder, reportRestarts } from './start.ts'
+import { listUnanswered, markPrograms, type Unanswered } from './unanswered.ts'
 import { formatVariables, importDotenv, loadDotenv, readVariables } from './variables.ts'
 import { convertVolumes, mountsClaim } from './volumes.ts'
 import { MERGE_FIRST, parseYaml, SyntaxFault } from './yaml.ts'
@@ -48,7 +49,11 @@ export type Conversion = {
   imageFlags: string[]
 }
 
-export type Attempt = { reading: Reading } & (Conversion | { obstacles: Obstacle[] })
+export type Attempt = {
+  reading: Reading
+  /** Present if these files are the only obstacles. */
+  unanswered?: Unanswered
+} & (Conversion | { obstacles: Obstacle[] })
 type Draft = Omit<Conversion, 'secrets' | 'differences' | 'lasting'>
 
 const NOTHING_EARLIER: Earlier = {
@@ -77,6 +82,10 @@ export function convertCompose(project: Project): Attempt {
   if ([...sources.values()].some(({ id, fingerprint }) => fingerprint && sealedFiles.has(id)))
     return convertCompose({ ...project, earlier: { ...earlier, sealedFiles: [...sealedFiles] } })
   if (isRefused) return refusalOf(first)
+  const unanswered = listUnanswered(first)
+  for (const file of unanswered?.files ?? [])
+    first.refuse(file, `List ${file.written} under "secrets" or "configs".`)
+  if (unanswered) return { ...refusalOf(first), unanswered }
   const secrets = assignNames([...first.secrets.named.values()], earlier)
   const names = secrets.flatMap(({ name, origins }) => origins.map((one) => [one, name] as const))
   const root = new Reader(project, new Map(names))
@@ -148,6 +157,8 @@ function convert(root: Reader): Draft | undefined {
       ]
     }),
   )
+  for (const [one, container] of containers)
+    markPrograms(one.reader, container as PodContainer, images.get(one)?.config)
   const toContainers = (list: readonly Service[]): object[] =>
     list.flatMap((one) => containers.get(one) ?? [])
   reportOrder(services)

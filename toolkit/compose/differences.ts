@@ -2,11 +2,15 @@
 import { MERGE_FIRST } from './yaml.ts'
 
 const GUIDE = 'docs/how-to/port-an-app.md'
+const COMPOSE_GUIDE = 'docs/how-to/compose.md'
+const LIST_AS_SECRET = 'list it in the Compose file as "secrets: { NAME: { file: PATH } }"'
+export const FILL_FILES =
+  'To have placeholders in mounted files filled, write strict = "0.10" in eigenx.release.toml, and repeat "init".'
 const RUN_ONCE =
   'To run a job once at the pod’s start, let another service depend on it with "condition: service_completed_successfully".'
 
 export const describeUncopied = (paths: string): string =>
-  `warning: the pod gets a folder of the volume, and none of the local files, for ${paths}. To pin the files, which makes them public, add :ro to every mount that overlaps that folder, and repeat "init". If the app must write there, see docs/how-to/change-a-compose-app.md#mounted-files-and-folders`
+  `warning: the pod gets a folder of the volume, and none of the local files, for ${paths}. To give the pod the files, add :ro to every mount that overlaps that folder, and repeat "init". If the app must write there, see ${COMPOSE_GUIDE}#data-folders`
 
 /** Each text gets the list of its cases. They are printed in this order, so warnings come last. */
 const DIFFERENCES = {
@@ -33,11 +37,13 @@ const DIFFERENCES = {
   nested: (paths) => `note: ${paths} lasts as part of the folder around it, without a mount.`,
   'peer-only': (names) =>
     `note: only a peer pod can mount the volume in ${names}. Your own hosts allow one main container, and no sidecar.`,
-  pinned: (paths) => `Pinned as public, read-only files: ${paths}.`,
+  pinned: (paths) => `Public, read-only files: ${paths}.`,
   'sealed-file': (paths) => `Sealed, read-only files: ${paths}.`,
   sealed: (names) => `Sealed from other sources than .env, or under another name: ${names}.`,
   'sealed-whole': (places) =>
     `note: sealed as a whole, because a secret in it has characters that could change the text around it: ${places}. Users cannot review that text. If the value is public, write it into the Compose file.`,
+  'placeholder-code': (places) =>
+    `note: this names no secret and reads as program code, so it stays as it is: ${places}.`,
   'empty-secret': (places) => `note: empty in .env, and so left out: ${places}.`,
   shell: (names) => `note: the shell reads these from variables, and not as script text: ${names}.`,
   wallet: (names) =>
@@ -68,6 +74,12 @@ const DIFFERENCES = {
     `warning: left out, because they control the app’s releases or secrets: ${names}.`,
   credential: (places) =>
     `warning: these look like credentials, and are public in pod.yaml: ${places}. "deploy" does not disclose them without a flag. Move each to .env, and write \${NAME} in its place in the Compose file.`,
+  'command-credential': (places) =>
+    `warning: these commands seem to hold credentials, and are public in pod.yaml: ${places}. Move each credential to .env, and let a shell read it: [sh, -c, 'exec PROGRAM "\${NAME}"'].`,
+  'file-credential': (files) =>
+    `warning: these public files seem to hold credentials: ${files}. Move each credential to .env, and write \${sealed.NAME} in the file; let a script read a variable instead. To seal a whole file, ${LIST_AS_SECRET}.`,
+  'literal-file-credential': (files) =>
+    `warning: these public files seem to hold credentials: ${files}. To seal a file, ${LIST_AS_SECRET}.`,
   'maybe-key': (lines) =>
     `warning: these lines may be the end of a key, and their text is now a public name: ${lines}. Write each value on one line after NAME=, and an empty value as NAME="".`,
   'runtime-setting': (names) =>
@@ -119,14 +131,23 @@ const DIFFERENCES = {
   override: (file) => `warning: ${file} was not read. ${MERGE_FIRST}`,
   'user-data': (parts) =>
     `warning: the pod may exceed the user data of AWS. Its largest parts are ${parts}. Move long commands and values into configs or the image.`,
-  'maybe-private': (files) =>
-    `warning: these files may be private, and their text is now public in pod.yaml and the lock file: ${files}. To seal a file, list it under "secrets" in the Compose file, and repeat "init" before you commit or deploy.`,
+  'docker-dns': (places) =>
+    `warning: a pod has no DNS server at 127.0.0.11, Docker’s address in ${places}. In place of each service’s name, write 127.0.0.1 there.`,
+  'sealed-config': (files) =>
+    `warning: these files under "configs" are sealed, because they look like key files or were sealed before: ${files}. See ${COMPOSE_GUIDE}#change-an-answer`,
+  'placeholder-unset': (places) =>
+    `warning: "deploy" stops until the app has the secret of ${places}. Correct the name, or give it a value in .env. If that text is program code, put a space after its \${.`,
+  'literal-placeholder': (places) =>
+    `warning: the app gets the public text ${places}, and no secret. ${FILL_FILES}`,
+  tolerated: (faults) => `warning: ${faults}`,
+  unasked: (files) =>
+    `warning: init could not ask, so these files become public: ${files}. To seal a file, ${LIST_AS_SECRET}, and repeat "init" before you commit or deploy.`,
 } satisfies Record<string, (cases: string) => string>
 
 export type Difference = keyof typeof DIFFERENCES
 
-/** Their cases are commands, each on a line of its own. */
-const AS_LINES: readonly string[] = ['build', 'to-set'] satisfies Difference[]
+/** Their cases are commands or sentences, each on a line of its own. */
+const AS_LINES: readonly string[] = ['build', 'to-set', 'tolerated'] satisfies Difference[]
 
 export const LASTING: readonly Difference[] = [
   'pinned',
@@ -134,7 +155,10 @@ export const LASTING: readonly Difference[] = [
   'dollar',
   'not-copied',
   'hostname-not-strict',
-  'maybe-private',
+  'placeholder-unset',
+  'literal-placeholder',
+  'tolerated',
+  'unasked',
 ]
 
 export function describeDifferences(

@@ -4,7 +4,7 @@ import { readEarlierPod } from './earlier-pod.ts'
 import { sealedDotenv } from './edits.ts'
 import { type Lock, manifestOf } from './lock.ts'
 import type { Earlier } from './project.ts'
-import { pathOfId } from './sources.ts'
+import { isBelow, pathOfId, type Source } from './sources.ts'
 
 const PROJECT = /^@local(?:\/@up)*$/
 
@@ -58,6 +58,7 @@ export function earlierOf({ lock, folder, manifest, used, sealed, mayPublish }: 
       own.filter(({ id }) => !mounts.some((one) => one.id === id)),
     ),
     pinned,
+    publicFiles: listPublicFiles(lock, folder, sealed),
     dataPaths: folders
       .filter(({ id, name }) => !pinned.has(id) || mounts.some(({ subPath }) => subPath === name))
       .flatMap(({ path }) => path ?? []),
@@ -72,4 +73,28 @@ export function earlierOf({ lock, folder, manifest, used, sealed, mayPublish }: 
     },
     mayPublish,
   }
+}
+
+function listPublicFiles(
+  lock: Lock,
+  folder: string,
+  sealed: App['sealed'],
+): NonNullable<Earlier['publicFiles']> {
+  // After `secrets set`, a path's variable may name another file than the one that is public.
+  const secrets = lock.secrets.filter(({ isSetByName }) => !isSetByName)
+  const variables = sealedDotenv({ ...lock, secrets }, sealed)
+  const mounted = lock.sources
+    .filter(({ kind }) => kind === 'public')
+    .map((one) => ({ ...one, path: pathOfId(folder, one.id, variables) }))
+  return [...mounted, ...(lock.unmountedFiles ?? [])]
+}
+
+/** @param sources - Of the new conversion. A file that has left a mounted folder loses its answer. */
+export function listUnmounted(lock: Lock, sources: readonly Source[]): Lock['unmountedFiles'] {
+  const isRead = ({ id }: Source): boolean =>
+    sources.some((one) => one.id === id || (one.kind === 'folder' && isBelow(id, one.id)))
+  const files = [...(lock.unmountedFiles ?? []), ...lock.sources].filter(
+    (one) => one.kind === 'public' && !isRead(one),
+  )
+  return files.length > 0 ? files : undefined
 }

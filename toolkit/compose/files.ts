@@ -1,16 +1,23 @@
 /** The content of `configs`, `secrets` and mounted local files: public and pinned, or sealed. @module */
 import { posix } from 'node:path'
-import { PLACEHOLDER_START } from '../../policy/placeholders.ts'
 import { isSealed } from '../../policy/prepare/resources.ts'
 import { parseUtf8 } from '../../sdk/bytes.ts'
 import { shellWord } from '../../sdk/node/shell.ts'
 import { fingerprint } from '../chain/release-info.ts'
 import { MAX_SECRETS_BYTES } from '../secrets/transaction.ts'
+import { checkScript } from './contents.ts'
 import { isInProject, type Mount } from './mounts.ts'
+import {
+  checkInterpolated,
+  checkPublicFile,
+  checkSealedFile,
+  hasPlaceholder,
+} from './placeholders.ts'
 import { type Location, type Reader, show } from './reader.ts'
-import { formatValue, mountId } from './sealing.ts'
+import { formatValue, mountId, type Target } from './sealing.ts'
 import { MARK } from './secrets.ts'
-import { childId, fileOrigin, isBelow } from './sources.ts'
+import { childId, fileOrigin } from './sources.ts'
+import { findAnswer, isNewSource, type LocalFile } from './visibility.ts'
 import type { Node } from './yaml.ts'
 
 /** `isLiteral`: the guard must not search the text for placeholders. `path` is empty for a single file. */
@@ -19,10 +26,8 @@ export type File = { path: string; text: string; mode: number; isLiteral?: boole
 const MAX_FOLDER_FILES = 256
 const MAX_FOLDER_DEPTH = 8
 const INTO_IMAGE = 'Put it into the image.'
-const KEY_NAME =
-  /(?:^|[._-])(?:env|keys?|privkey|keypair|keystore|secrets?|password|passwd|htpasswd|pgpass|netrc|token|jwt|jwtsecret|credentials?|wallet|mnemonic)(?:$|[._-](?:txt|json|hex|pem|local|prod|production|dev|development|staging)$)|^\.env\.|^id_(?:rsa|ecdsa|ed25519)$/i
-const PRIVATE_KEY = /-----BEGIN [A-Z ]{0,32}PRIVATE KEY|AGE-SECRET-KEY-/
-const SECRETS_FOLDER = /(?:^|\/)\.?secrets\//
+const OR_PUBLIC =
+  ' If the file holds no credential, list it under "configs", which makes it public.'
 const DEFINITION_KEYS = [
   ...['file', 'content', 'environment', 'external', 'name', 'labels', 'driver', 'driver_opts'],
   'template_driver',
@@ -47,12 +52,20 @@ export function readDefinedFile(
   const name = definition.key.toUpperCase()
   if (labels) reader.differ('ignored', `${kind}s.${show(definition.key)}.labels`)
   for (const one of Object.values(drivers)) reader.refuse(one, `A pod has no ${one.key}.`)
-  const format = (node: Node, template: string): File => ({
-    path: '',
-    mode,
-    text: formatFile(reader, template, { node, name: target, wholeName: name }),
-    isLiteral: isLiteral(template),
-  })
+  const format = (node: Node, template: string): File => {
+    const hasSecret = template.includes(MARK)
+    const filled = reader.secrets.forSealing(template)
+    checkScript(reader, node, `of the ${title}`, filled)
+    // Beside a value of .env, any other `${sealed.` makes the whole text a secret.
+    if (hasSecret && checkInterpolated(reader, node, `The ${title}`, filled))
+      checkSealedFile(reader, node, `The ${title}`, filled)
+    return {
+      path: '',
+      mode,
+      text: formatFile(reader, template, { node, name: target, wholeName: name }),
+      isLiteral: !hasSecret && checkPublicFile(reader, node, `the ${title}`, template),
+    }
+  }
   const toBeSet = (argument: string, origin: string): File => {
     const secret = { name, value: undefined, origin, source: title }
     reader.differ('to-set', `eigenx-tee secrets set ${reader.secrets.nameOf(secret)} ${argument}`)
@@ -97,8 +110,6 @@ export function readDefinedFile(
   return found && { ...found, mode: mode | (found.mode & 0o111) }
 }
 
-type LocalFile = Location & { written: string; target: string; secretName?: string | undefined }
-
 export function readLocalFile(reader: Reader, node: Node, local: LocalFile): File | undefined {
   const { path, id, written, target, secretName } = local
   const entry = reader.project.entry(path)
@@ -114,12 +125,15 @@ export function readLocalFile(reader: Reader, node: Node, local: LocalFile): Fil
     )
   const file = { path: '', mode: text.startsWith('#!') ? 0o755 : 0o644 }
   const name = secretName ?? `${posix.basename(target).replace(/^\./, '').toUpperCase()}_FILE`
-  const place = { node, name: target, wholeName: name }
-  if (secretName !== undefined || isSealed(text) || isKeyFile(reader, local, text)) {
+  const place = { node, name: target, wholeName: name, source: written }
+  checkScript(reader, node, written, text)
+  const answer = findAnswer(reader, local, text)
+  if (answer === 'sealed') {
+    const otherwise = reader.project.answerOf(path) === 'sealed' ? OR_PUBLIC : ''
     if (entry.bytes.length > MAX_SECRETS_BYTES)
       return reader.refuse(
         node,
-        `${written} may hold a secret, and is too large to seal: all secrets together have at most ${MAX_SECRETS_BYTES} bytes. Mount the secret as a small file of its own.`,
+        `${written} may hold a secret, and is too large to seal: all secrets together have at most ${MAX_SECRETS_BYTES} bytes. Mount the secret as a small file of its own.${otherwise}`,
       )
     const lines = text.split('\n').map((line) => /^(?:export )?(\w+) ?=(.*)/.exec(line) ?? [])
     if (lines.some(([, one = '', value = '']) => reader.project.controlsApp(one, value)))
@@ -127,43 +141,34 @@ export function readLocalFile(reader: Reader, node: Node, local: LocalFile): Fil
         node,
         `${written} holds a credential that controls the app’s releases or secrets. Remove that line.`,
       )
+    checkSealedFile(reader, node, written, text, otherwise)
     reader.record(local, { kind: 'private' })
     const secret = { name, value: text, origin: fileOrigin(id), source: written }
     return { ...file, text: formatFile(reader, reader.secrets.mark(secret), place) }
   }
   reader.record(local, { kind: 'public', fingerprint: fingerprint(text) })
-  const { pinned } = reader.project.earlier ?? {}
-  const isNew = !pinned?.has(id) || (pinned.get(id) ?? path) !== path
-  if (isNew) checkPin(reader, node, local)
-  return { ...file, text: formatFile(reader, text, place, isNew), isLiteral: isLiteral(text) }
+  const isLiteral = checkPublicFile(reader, node, written, text)
+  if (answer === 'unasked') reader.differ('unasked', written)
+  // The conversion goes on to find its other obstacles, but gives no manifest.
+  if (answer === undefined)
+    reader.findings.newFiles.push({
+      ...local,
+      service: reader.service,
+      line: node.line,
+      text,
+      isProgram: text.startsWith('#!'),
+      hasPlaceholder: hasPlaceholder(reader, text),
+    })
+  const origin = answer === 'unasked' ? answer : isNewSource(reader, local) ? 'new' : 'known'
+  return { ...file, text: formatFile(reader, text, place, origin), isLiteral }
 }
 
-/** Only `init` newly pins a file that may be private: `deploy` would publish it before the user could read a warning. */
-function checkPin(reader: Reader, node: Node, { path, written }: LocalFile): void {
-  const { project, findings } = reader
-  const { mayPublish, pinned } = project.earlier ?? {}
-  // A mount of the whole project says nothing about its files.
-  const isData = [...findings.dataPaths].some(
-    (folder) => isBelow(path, folder) && !isBelow(`${project.folder}/`, folder),
-  )
-  const reason = isData ? 'its folder is or was part of the volume' : project.whyPrivate?.(path)
-  if (reason === undefined) return
-  if (mayPublish || pinned === undefined) reader.differ('maybe-private', `${written} (${reason})`)
-  else
-    reader.refuse(
-      node,
-      `${written} would become public, but may be private: ${reason}. List the file under "secrets" in the Compose file to seal it, or remove it. To pin it as a public file, repeat "init".`,
-    )
-}
-
-const isLiteral = (template: string): boolean =>
-  !template.includes(MARK) && template.includes(PLACEHOLDER_START)
-
+/** @param origin - An `unasked` file has a warning of its own. */
 function formatFile(
   reader: Reader,
   template: string,
-  place: { node: Node; name: string; wholeName: string },
-  hasNewSource = false,
+  place: Omit<Target, 'kind'>,
+  origin: 'known' | 'new' | 'unasked' = 'known',
 ): string {
   const text = formatValue(reader, template, { kind: 'file', ...place })
   const id = mountId(reader.service, place.name)
@@ -174,26 +179,8 @@ function formatFile(
   if (isSealed(text)) {
     reader.findings.sealedFiles.add(id)
     reader.differ('sealed-file', shown)
-  } else if (hasNewSource || !wasPinned) reader.differ('pinned', shown)
+  } else if (origin === 'new' || (origin === 'known' && !wasPinned)) reader.differ('pinned', shown)
   return text
-}
-
-function isKeyFile(
-  { findings, service }: Reader,
-  { path, id, written, target }: LocalFile,
-  text: string,
-): boolean {
-  const isOnlyKey =
-    /^(?:0x)?[\da-f]{64}\s*$/i.test(text) || /^\[(?:\d{1,3}, ?){63}\d{1,3}\]\s*$/.test(text)
-  return (
-    [id, mountId(service, target)].some((one) => findings.sealedFiles.has(one)) ||
-    [path, target].some((one) => KEY_NAME.test(posix.basename(one))) ||
-    [written, target].some((one) => SECRETS_FOLDER.test(one)) ||
-    PRIVATE_KEY.test(text) ||
-    isOnlyKey ||
-    findings.privateTexts.has(text) ||
-    [...findings.credentials].some((value) => text.includes(value))
-  )
 }
 
 /** All files below a folder. */
@@ -230,7 +217,8 @@ export function readLocalFolder(
   return found.flatMap((relative) => {
     const file = readLocalFile(reader, node, {
       ...locate(relative),
-      written: `${written}/${show(relative)}`,
+      written: `${written.replace(/\/$/, '')}/${show(relative)}`,
+      folder: written,
       target: posix.join(target, relative),
     })
     return file ? { ...file, path: relative } : []

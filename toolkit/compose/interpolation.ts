@@ -1,4 +1,5 @@
 /** Compose's `${NAME:-default}` and its relatives. Source: compose-go, `template`. @module */
+import { PLACEHOLDER_START } from '../../policy/placeholders.ts'
 
 export const MAX_INTERPOLATED = 1024 * 1024
 const MAX_NESTING = 16
@@ -27,6 +28,8 @@ export function interpolate(text: string, variables: Variables, depth = 0): stri
     const [, dollar, bare, name = bare, operator = '}'] = head
     const start = heads.lastIndex
     const end = operator === '}' ? start - 1 : findClosingBrace(text, start)
+    if (text.startsWith(PLACEHOLDER_START, head.index))
+      return fail(`Compose cannot read \${sealed.NAME}. Put NAME into .env, and write \${NAME}.`)
     if (dollar === undefined && (name === undefined || end < 0))
       return fail(`A \${…} is malformed. Write $$ for a dollar sign.`)
     const operand = (): string => interpolate(text.slice(start, end), variables, depth + 1)

@@ -68,6 +68,8 @@ const Lock = z.strictObject({
   sources: z.array(LockedSource),
   /** Every source that has ever been private, and each sealed mount as `CONTAINER:PATH`. */
   sealedFiles: Names,
+  /** Public files that no service mounts now, such as those of a profile that is off. */
+  unmountedFiles: z.array(LockedSource).optional(),
   /** Every local folder that has ever been a writable folder of the volume, with its name there. */
   dataFolders: z.array(z.tuple([Path, z.string().regex(/^@local(?:\/(?!\.\.?(?:\/|$))[^/]+)*$/)])),
   secrets: z.array(LockedSecret),

@@ -1,5 +1,6 @@
 /**
- * What `.env`, each `env_file` and each file of `secrets` hold. A mount may reach the same content
+ * Which files the Compose file lists under `secrets` and `configs`.
+ * And what `.env`, each `env_file` and each file of `secrets` hold. A mount may reach the same content
  * through a folder, a link or a copy, and must not make it public.
  * @module
  */
@@ -18,7 +19,7 @@ const COMMON_WORD = /^(?:postgres|postgresql|password|wordpress|database|localho
 
 export function loadPrivateFiles(
   { project, findings }: Reader,
-  { services, secrets }: Fields<'services' | 'secrets'>,
+  { services, secrets, configs }: Fields<'services' | 'secrets' | 'configs'>,
 ): void {
   // Services that do not run count too, but their faults do not. So this reader's findings are dropped.
   const reader = new Reader(project)
@@ -52,6 +53,12 @@ export function loadPrivateFiles(
   }
   for (const { key, entries } of reader.entries(secrets))
     for (const path of pathOf(entries?.get('file'))) addValue(key, addText(path).trim())
+  // A file under both keys is sealed.
+  for (const kind of ['configs', 'secrets'] as const)
+    for (const { key, entries } of reader.entries({ configs, secrets }[kind])) {
+      findings.listedNames.add(key)
+      for (const path of pathOf(entries?.get('file'))) findings.listed.set(path, kind)
+    }
   const sealedOrigins = new Set(project.earlier?.sealedFiles.map(fileOrigin))
   // This checkout may have other private files than the one from which the secrets were sealed.
   for (const { name, origins } of project.earlier?.locked ?? []) {

@@ -3,6 +3,8 @@ import type { ImageConfig } from '../../policy/prepare/container.ts'
 import type { EarlierMount } from './earlier-mounts.ts'
 import type { EarlierPod } from './earlier-pod.ts'
 import type { EarlierSecrets } from './secret-names.ts'
+import type { Source } from './sources.ts'
+import type { Answer } from './visibility.ts'
 
 export type Entry =
   | { kind: 'missing' }
@@ -23,6 +25,8 @@ export type Earlier = EarlierSecrets & {
   dataFolderOf: (local: { id: string; path: string }, usual: string) => string | undefined
   /** By id, the paths that the last conversion pinned, which may depend on `.env`. Unknown without a lock file. */
   pinned?: ReadonlyMap<string, string | undefined>
+  /** Unknown without a lock file. If an entry has no `path`, only its text is known to be public. */
+  publicFiles?: readonly (Pick<Source, 'id' | 'fingerprint'> & { path?: string | undefined })[]
   /** The local paths of all folders of the volume, also of former ones that are not pinned. */
   dataPaths?: readonly string[]
   /** The command is `init`, whose output the user reads before anything is published. */
@@ -39,8 +43,8 @@ export type Project = {
   roots: readonly string[]
   /** @param path - Absolute. */
   entry: (path: string) => Entry
-  /** @returns In what way the file is less public than the Compose file, if it is. */
-  whyPrivate?: (path: string) => string | undefined
+  /** This command's answer for a new mounted file. */
+  answerOf: (path: string) => Answer | undefined
   /** @returns `undefined` if the image cannot be read. */
   image: (name: string, withUsers: boolean) => ImageConfig | undefined
   earlier?: Earlier

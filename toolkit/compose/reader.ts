@@ -15,6 +15,7 @@ import { interpolate, MAX_INTERPOLATED } from './interpolation.ts'
 import type { Entry, Project } from './project.ts'
 import { createSecrets, MARK, type Secrets } from './secrets.ts'
 import { DOTENV, type Source, toId } from './sources.ts'
+import type { NewFile } from './unanswered.ts'
 import { type Node, SyntaxFault } from './yaml.ts'
 
 export type Obstacle = { file: string; line: number; service: string | undefined; message: string }
@@ -31,6 +32,10 @@ type Findings = {
   privateTexts: Set<string>
   /** The values in those files that look like credentials. */
   credentials: Set<string>
+  /** By path, the files under the top-level `secrets` and `configs`; and the names that they have there. */
+  listed: Map<string, 'secrets' | 'configs'>
+  listedNames: Set<string>
+  newFiles: NewFile[]
   /** By id. */
   sources: Map<string, Source>
   /** The ids of the sources that do not exist. */
@@ -90,6 +95,9 @@ export class Reader {
       differences: new Map(),
       privateTexts: new Set(),
       credentials: new Set(),
+      listed: new Map(),
+      listedNames: new Set(),
+      newFiles: [],
       sources: new Map(),
       missing: new Set(),
       sealedFiles: new Set(project.earlier?.sealedFiles),
@@ -121,6 +129,12 @@ export class Reader {
   refuse({ line }: { line: number }, message: string, file = this.project.file): undefined {
     this.findings.obstacles.push({ file, line, service: this.service || undefined, message })
     return undefined
+  }
+
+  /** An app with an older `strict` gets the message as a warning. */
+  refuseIfStrict(rule: Check, node: Node, message: string): void {
+    if (this.enforces(rule)) this.refuse(node, message)
+    else this.differ('tolerated', message)
   }
 
   differ(kind: Difference, what: string = this.service): void {

@@ -7,6 +7,9 @@ import {
 } from '../../policy/placeholders.ts'
 import { isSealed } from '../../policy/prepare/resources.ts'
 import { holdsCredential } from '../secrets/detector.ts'
+import { checkResolver } from './contents.ts'
+import type { Difference } from './differences.ts'
+import { checkInterpolated } from './placeholders.ts'
 import { type Reader, show } from './reader.ts'
 import { isWallet, MARK, type Secret } from './secrets.ts'
 import { toLabel } from './services.ts'
@@ -20,6 +23,8 @@ export type Target = {
   name: string
   /** The name of the secret, if the whole text has to be sealed. */
   wholeName: string
+  /** The local file that has the text. Compose expands no variable in it. */
+  source?: string
 }
 
 /** Kubernetes reads `$$` and `$(NAME)`, and the guard reads `${sealed.NAME}`. */
@@ -30,8 +35,11 @@ export const mountId = (service: string, path: string): string => `${toLabel(ser
 
 export function formatValue(reader: Reader, given: string, target: Target): string {
   const { secrets, project } = reader
-  const { kind, node, name } = target
+  const { kind, node, name, source } = target
   const place = kind === 'file' ? `${reader.service}:${show(name)}` : reader.place(name)
+  const filled = secrets.forSealing(given)
+  checkResolver(reader, source ?? place, filled)
+  if (kind === 'variable') checkInterpolated(reader, node, place, filled)
   const used = secrets.listIn(given)
   const [first] = used
   const isWhole = used.length === 1 && secrets.render(given, () => '') === ''
@@ -79,8 +87,14 @@ export function formatValue(reader: Reader, given: string, target: Target): stri
   )
   if (isSealed(text)) reader.differ('sealed-text', place)
   else if (holdsCredential(kind === 'variable' ? name : '', text))
-    reader.differ('credential', place)
+    reader.differ(credentialKind(reader, target), source ?? place)
   return text
+}
+
+/** Each kind has the advice that works at that place. */
+function credentialKind(reader: Reader, { source }: Target): Difference {
+  if (source === undefined) return 'credential'
+  return reader.enforces('file-placeholders') ? 'file-credential' : 'literal-file-credential'
 }
 
 /** Each part is sealed too, so that a command without the Compose file can rebuild the text. */

@@ -35,6 +35,8 @@ export type Secrets = {
   forDecision: (template: string) => string
   /** The name under which the secret is sealed. Call it only for a secret that must be sealed. */
   nameOf: (secret: Secret) => string
+  /** Whether a secret of this conversion has the name. Only the second pass knows. */
+  hasName: (name: string) => boolean
   /** By origin, the secrets that have been given a name. */
   named: ReadonlyMap<string, Secret>
   /** The variables of `.env` that `forDecision` has read. */
@@ -48,6 +50,7 @@ export const MARK = '\0'
 export function createSecrets(names: ReadonlyMap<string, string>): Secrets {
   const marked: Secret[] = []
   const named = new Map<string, Secret>()
+  const assigned = new Set(names.values())
   const decisive = new Set<string>()
   const render: Secrets['render'] = (template, onSecret, onText = String) =>
     template
@@ -77,6 +80,7 @@ export function createSecrets(names: ReadonlyMap<string, string>): Secrets {
       if (!named.has(origin)) named.set(origin, { ...secret, origin })
       return names.get(origin) ?? preferredName(secret)
     },
+    hasName: (name) => assigned.has(name),
     named,
     decisive,
   }

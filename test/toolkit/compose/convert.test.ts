@@ -62,7 +62,7 @@ it('files are pinned with their exact text, and keys are sealed', () => {
     ),
     {
       ...{ '.env': 'TOKEN=hidden-token\n', p: 'hidden-password\n', 'data/rows': 'hidden-rows' },
-      ...{ 'conf/a.conf': text, 'conf/tls/a.key': 'hidden-key', 'conf/b': '${sealed.TOKEN}' },
+      ...{ 'conf/a.conf': text, 'conf/tls/a.key': 'hidden-key', 'conf/b': '${sealed.length}' },
     },
   )
   expect(object('ConfigMap')).toMatchObject({
@@ -72,7 +72,7 @@ it('files are pinned with their exact text, and keys are sealed', () => {
       pw: 'sealed.PW',
       '.env': 'sealed.ENV_FILE',
     },
-    binaryData: { b: btoa('${sealed.TOKEN}') },
+    binaryData: { b: btoa('${sealed.length}') },
   })
   expect([...secrets.values()].sort()).toEqual([
     'TOKEN=hidden-token\n',

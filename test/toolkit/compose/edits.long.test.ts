@@ -2,7 +2,7 @@
 /** Random series of edits to every kind of source. */
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
-import { appOf, containersOf, IMPORT, INIT, PREPARE } from './follow-kit.ts'
+import { appOf, containersOf, IMPORT, INIT, PREPARE, strictApp } from './follow-kit.ts'
 import { attempt } from './kit.ts'
 
 type Service = {
@@ -46,8 +46,8 @@ function createProject() {
     'b.env': {},
   }
   const files: Record<string, string> = {
-    'list.txt': 'list',
-    'conf/a.conf': 'a',
+    'list.txt': 'text-list',
+    'conf/a.conf': 'text-a',
     'session.txt': `${HIDDEN}-session`,
   }
   let content = 'plain'
@@ -70,7 +70,9 @@ function createProject() {
     (one) => one !== services.s0 && toggle(one.depends_on, 's0'),
     () => (services.s2 ? delete services.s2 : Object.assign(services, { s2: newService() })),
     (_, a) =>
-      Object.assign(files, { [pick(['list.txt', 'conf/a.conf', 'conf/b.conf'], a)]: `${count++}` }),
+      Object.assign(files, {
+        [pick(['list.txt', 'conf/a.conf', 'conf/b.conf'], a)]: `text-${count++}-end`,
+      }),
     () => delete files['conf/b.conf'],
     (_, a) => Object.assign(files, { [pick(['session.txt', 'conf/tls.key'], a)]: secret(a) }),
     (_, a) => {
@@ -80,6 +82,17 @@ function createProject() {
   return {
     edit: ([kind = 0, service = 0, a = 0, b = 0]: number[]) =>
       pick(edits, kind)(pick(Object.values(services), service), a, b),
+    /** A new file takes the place of another one, or joins a folder. */
+    mountFile([a = 0, service = 0]: number[]) {
+      const one = pick(Object.values(services), service)
+      const path = `${pick(['', 'conf/', 'conf/deep/'], a)}new${count}`
+      files[path] = `text-${count++}-end`
+      const [source, target] = path.includes('/') ? ['conf', 'conf'] : [path, 'moved']
+      one.volumes = [
+        ...one.volumes.filter((old) => !old.endsWith(target)),
+        `./${source}:/etc/${target}`,
+      ]
+    },
     write: () => ({
       ...files,
       ...Object.fromEntries(
@@ -96,6 +109,13 @@ function createProject() {
       }),
     }),
   }
+}
+
+function freshPod(sources: Record<string, string>) {
+  const fresh = attempt(sources['compose.yaml'] ?? '', sources)
+  if ('obstacles' in fresh) throw new Error(JSON.stringify(fresh.obstacles))
+  const secrets = Object.fromEntries(fresh.secrets.map(({ name, value = '' }) => [name, value]))
+  return containersOf(fresh.manifest, secrets)
 }
 
 const edit = fc.array(fc.noBias(fc.nat(599)), { minLength: 4, maxLength: 4 })
@@ -115,10 +135,7 @@ it('after each import, the containers have what a fresh conversion gives them', 
       delete app.files['conf/b.conf']
       Object.assign(app.files, sources)
       const said = await app.run(IMPORT)
-      const fresh = attempt(sources['compose.yaml'], sources)
-      if ('obstacles' in fresh) throw new Error(JSON.stringify(fresh.obstacles))
-      const secrets = Object.fromEntries(fresh.secrets.map(({ name, value = '' }) => [name, value]))
-      expect(app.pod()).toEqual(containersOf(fresh.manifest, secrets))
+      expect(app.pod()).toEqual(freshPod(sources))
       expect(said + app.committed()).not.toContain(HIDDEN)
     }
     await app.run(PREPARE)
@@ -126,4 +143,42 @@ it('after each import, the containers have what a fresh conversion gives them', 
     expect(app.committed()).not.toContain(HIDDEN)
   })
   await fc.assert(property, { numRuns: 4, endOnFailure: true })
+})
+
+it('with strict = "0.10", no import publishes a file without the user’s answer', async () => {
+  const counts = { stop: 0, '': 0, public: 0 }
+  const answer = fc.noBias(fc.constantFrom('' as const, 'public' as const))
+  const series = fc.array(fc.tuple(step, edit, answer), { minLength: 6, maxLength: 6 })
+  const property = fc.asyncProperty(series, async (steps) => {
+    const project = createProject()
+    const app = strictApp(project.write())
+    await app.answer(INIT)
+    const answers = new Map<string, string>()
+    for (const [edits, move, answer] of steps) {
+      edits.forEach(project.edit)
+      project.mountFile(move)
+      const sources = project.write()
+      delete app.files['conf/b.conf']
+      Object.assign(app.files, sources)
+      const before = app.committed()
+      if ((await app.attempt(IMPORT)).code !== 0) {
+        counts.stop++
+        expect(app.committed()).toBe(before)
+        const { code, said } = await app.attempt(IMPORT, '', { ask: async () => answer })
+        expect([code, said]).toEqual([0, expect.any(String)])
+        for (const [, path = ''] of said.matchAll(/(?:mounts|^ ) \.\/(\S+)$/gm)) {
+          expect(answers.get(path)).not.toBe('')
+          answers.set(path, answer)
+          counts[answer]++
+        }
+      }
+      for (const [path, text] of Object.entries(sources))
+        if (text.startsWith('text-') && answers.get(path) !== 'public')
+          expect(app.committed(), path).not.toContain(text)
+      expect(app.pod()).toEqual(freshPod(sources))
+      expect(app.committed()).not.toContain(HIDDEN)
+    }
+  })
+  await fc.assert(property, { numRuns: 4, endOnFailure: true })
+  expect(Math.min(...Object.values(counts))).toBeGreaterThan(0)
 })

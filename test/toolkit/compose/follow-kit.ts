@@ -84,9 +84,14 @@ export function containersOf(manifest: string, secrets: Record<string, string>) 
 export function appOf(sources: Files, more: Partial<Io> = {}) {
   const files: Files = { 'eigenx.toml': configOf(APP), 'eigenx.release.toml': SETTINGS, ...sources }
   const text = (path: string) => Buffer.from(files[path] ?? '').toString()
-  const attempt = async (line: string, stdin = '') => {
+  const attempt = async (line: string, stdin = '', terminal: Partial<Io> = {}) => {
     const said: string[] = []
-    const io = { ...ioOf(files, said), ...more, readStdin: async () => Buffer.from(stdin) }
+    const io = {
+      ...ioOf(files, said),
+      ...more,
+      ...terminal,
+      readStdin: async () => Buffer.from(stdin),
+    }
     return { code: await run(line.split(' '), io), said: said.join('\n') }
   }
   const secrets = () => {
@@ -105,6 +110,14 @@ export function appOf(sources: Files, more: Partial<Io> = {}) {
       const { code, said } = await attempt(line, stdin)
       if (code !== 0) throw new Error(`${line}: exit code ${code}\n${said}`)
       return said
+    },
+    attempt,
+    /** At a terminal, where the command must ask for exactly these answers. */
+    async answer(line: string, ...answers: (string | undefined)[]) {
+      let asked = 0
+      const { code, said } = await attempt(line, '', { ask: async () => answers[asked++] })
+      if (code === 0 && asked === answers.length) return said
+      throw new Error(`${line}: exit code ${code} after ${asked} questions\n${said}`)
     },
     /** For a command that must fail, and change no file. */
     async refused(line: string, stdin?: string) {
@@ -128,6 +141,13 @@ export function appOf(sources: Files, more: Partial<Io> = {}) {
         .join('\n'),
   }
 }
+
+export const STRICT = { 'eigenx.release.toml': SETTINGS.replace('0.9', '0.10') }
+export const strictApp = (sources: Files) => appOf({ ...STRICT, '.env': '', ...sources })
+
+/** The block that a stopped import prints for the Compose file. */
+export const pasteOf = (said: string, key: 'secrets' | 'configs'): string =>
+  new RegExp(`^${key}:(?:\n  .*)+`, 'm').exec(said)?.[0] ?? ''
 
 export async function converted(sources: Files, more?: Partial<Io>) {
   const app = appOf(sources, more)

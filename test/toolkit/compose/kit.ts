@@ -23,6 +23,7 @@ export function attempt(text: string, files: Files = {}, { images = {}, ...world
     ...{ file: 'compose.yaml', text, folder: '/app', roots: ['/app'], entry },
     strict: '0.10',
     isNew: true,
+    answerOf: () => 'public',
     image: (name) => images[name],
     controlsApp: (name) => name === 'EIGENX_PRIVATE_KEY',
     ...{ nameOf: () => 'shop', isOwnHosts: false, isAws: false, ...world },

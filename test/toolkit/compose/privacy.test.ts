@@ -5,7 +5,7 @@ import { join, relative } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
 import { runGit } from '../../../toolkit/cli/git.ts'
 import type { Io } from '../../../toolkit/io.ts'
-import { findWhyPrivate } from '../../../toolkit/release/env/compose/privacy.ts'
+import { findWhyPrivate } from '../../../toolkit/release/env/compose/older-guesses.ts'
 import { appOf, converted, IMPORT, INIT, ioOf, LOCK } from './follow-kit.ts'
 
 const [USERS, PASSWORD] = ['config/db/users.txt', 'example-password']
@@ -110,7 +110,7 @@ it.each([IMPORT, INIT])('%s names only the newly pinned files', async (command) 
   const app = await withNewFile({})
   expect(await app.run(command)).toContain('read-only files: app:/etc/shop/db/users.txt.')
   const lock = app.text(LOCK)
-  expect(await app.run(command)).not.toContain('Pinned as public')
+  expect(await app.run(command)).not.toContain('Public, read-only')
   expect(app.text(LOCK)).toBe(lock)
   app.files['other/a.ini'] = 'b'
   app.edit('compose.yaml', './config', './other')

@@ -6,6 +6,8 @@ export type ImportOptions = SecretsFiles & {
   delivery?: NewSecret['delivery']
   /** An empty value may replace one that is not empty. */
   allowEmpty?: boolean
+  /** Standard output is JSON, so the command asks nothing. */
+  json?: boolean | undefined
   /** The next release is published with `--disclose`. */
   disclose?: boolean | undefined
 }

@@ -26,7 +26,7 @@ export async function readAppLock(io: Io, config: string): Promise<Lock | undefi
   const lock = text === undefined ? undefined : parseLock(text)
   if (typeof lock !== 'string') return lock
   throw new UsageError(
-    `${path} ${lock}, so nothing was changed. Restore the file from git; after a merge, take it and pod.yaml from the same branch. If you have no copy, delete the file. Then run "eigenx-tee init --compose FILE" again.`,
+    `${path} ${lock}, so nothing was changed. Restore the file from git; after a merge, take either branch’s lock file, and keep the merged pod.yaml. If you have no copy, delete the file. Then run "eigenx-tee init --compose FILE" again.`,
   )
 }
 

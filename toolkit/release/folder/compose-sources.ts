@@ -4,11 +4,13 @@ import { parseUtf8 } from '../../../sdk/bytes.ts'
 import { isEigenxError, unlessRefused } from '../../../sdk/errors.ts'
 import { printable, printableLines } from '../../../sdk/node/printable.ts'
 import { shellWord } from '../../../sdk/node/shell.ts'
+import { isEnforced } from '../../chain/confirmations.ts'
 import { fingerprint } from '../../chain/release-info.ts'
 import { describeUncopied } from '../../compose/differences.ts'
 import { listEditedSecrets, sealedDotenv } from '../../compose/edits.ts'
 import { type Lock, manifestOf } from '../../compose/lock.ts'
 import { describeOverrides } from '../../compose/merge-manifest.ts'
+import { listOutdatedFiles } from '../../compose/outdated.ts'
 import type { Entry } from '../../compose/project.ts'
 import {
   childId,
@@ -23,6 +25,7 @@ import { MAX_COMPOSE_BYTES } from '../../compose/yaml.ts'
 import { type Io, readIfThere, UsageError } from '../../io.ts'
 import type { SecretsFiles } from '../../secrets/transaction.ts'
 import { type OpenVariables, openVariables } from '../../secrets/variables.ts'
+import { readSettings, settingsPath } from '../../settings/settings.ts'
 import { fromHere, readEntry } from './compose-entries.ts'
 import { LOCK_FILE, readAppLock } from './compose-lock.ts'
 import { POD_FILE } from './folder.ts'
@@ -144,6 +147,17 @@ export function refuseChanged(app: LockedApp, changed: readonly string[], cause?
   )
 }
 
+/** @throws UsageError */
+function refuseOutdated(app: LockedApp, sealed: OpenVariables | undefined): void {
+  const files = listOutdatedFiles(app.lock, sealed?.values ?? new Map())
+  if (files.length > 0)
+    throw new UsageError(
+      printable(
+        `the last conversion has an unfilled placeholder, or a script with CRLF or a BOM, in ${files.join(', ')}. Nothing was changed. Run "${formatInit(app)}".`,
+      ),
+    )
+}
+
 /**
  * Without the private files, a conversion would give passwords their public defaults. So the command
  * uses what is committed, and stops if a public source says otherwise.
@@ -174,6 +188,8 @@ export async function checkComposeSources(
     sealed,
   )
   refuseChanged(app, changed)
+  const { strict } = await readSettings(io, settingsPath(files.config))
+  if (isEnforced('file-placeholders', { strict, optIns: [] })) refuseOutdated(app, sealed)
   const lines = edited.map(
     ({ file, secrets }) =>
       `warning: ${file} differs from what is sealed, and the pod keeps the sealed state of ${secrets.join(', ')}. To seal the file, run "${formatInit(app)}".`,

@@ -52,7 +52,10 @@ export function listTemplates(data: Initdata['data'], files: FileContents): Temp
 /** @returns One message for each secret and text that the guard would refuse. None quotes a value. */
 export function findMisfits(templates: readonly Template[], readValue: ReadValue): string[] {
   const messages = templates.flatMap(({ kind, name, text }) => {
-    const advice = `store the whole ${kind === 'file' ? 'file' : 'value'} as one secret, and write sealed.NAME as the whole ${kind}`
+    const advice =
+      kind === 'file'
+        ? 'store the whole file as one secret, and write sealed.NAME as the whole file. In a Compose app, instead write the value into the file, and list the file under "secrets"'
+        : 'store the whole value as one secret, and write sealed.NAME as the whole variable'
     const misfits = findPlaces(text, kind).filter((place) => {
       const value = readValue(place.secret)
       return value !== undefined && !fitsPlace(place, value)

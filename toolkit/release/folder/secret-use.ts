@@ -9,7 +9,9 @@ import type { Manifest } from '../../../policy/prepare/pod.ts'
 import { isSealed } from '../../../policy/prepare/resources.ts'
 import { type PodPolicy, readPodPolicy } from '../../../policy/read/policy-data.ts'
 import type { Finding, Initdata } from '../../../policy/types.ts'
+import { isEnforced } from '../../chain/confirmations.ts'
 import type { FileContents } from '../../chain/disclosed-files.ts'
+import { FILL_FILES } from '../../compose/differences.ts'
 import { entryOf, isMnemonicName, MNEMONIC } from '../../secrets/entries.ts'
 import { hasEntry, listStored } from '../../secrets/listing.ts'
 import { secretNamedBy } from '../../secrets/references.ts'
@@ -26,6 +28,8 @@ const SHELL_PLACEHOLDER = /\$\{([A-Za-z_]\w{0,127})[-:?+}]|^\$([A-Z_][A-Z\d_]*)$
 type Data = Initdata['data']
 type Containers = PodPolicy['containers']
 type Variable = { container: string; name: string; value: string }
+/** Decides which advice works. `optIn` is what a placeholder in a file needs first. */
+type Editing = { isCompose: boolean; optIn: string }
 
 export type SecretUse = {
   data: Data
@@ -39,10 +43,18 @@ export type SecretUse = {
   /** As the user wrote it. */
   manifest: Manifest
   strict: string | undefined
+  /** The user edits a Compose file, and not the manifest. */
+  isCompose: boolean
 }
 
+/** Compose refuses `${sealed.NAME}`. */
+const adviseCompose = (secret: string): string =>
+  `For the secret, put ${secret} into .env, and write \${${secret}} in the Compose file, with one $.`
+
 export function checkSecretUse(use: SecretUse): Finding[] {
-  const { data, secrets, methods, images, files, manifest, strict } = use
+  const { data, secrets, methods, images, files, manifest, strict, isCompose } = use
+  const keepsFiles = isCompose && !isEnforced('file-placeholders', { strict, optIns: [] })
+  const editing = { isCompose, optIn: keepsFiles ? ` ${FILL_FILES}` : '' }
   const imageVariables = images.flatMap(({ env = [] }) => env)
   const imageWords = images.flatMap(({ entrypoint = [], cmd = [] }) => [...entrypoint, ...cmd])
   const containers = readContainers(data)
@@ -54,12 +66,12 @@ export function checkSecretUse(use: SecretUse): Finding[] {
   const pinned = listPinnedTexts(data, files)
   const templates = listTemplates(data, files)
   const unfilled = checkUnfilled(manifest, readGuardTable(data), strict)
-  const otherTexts = listWrittenTexts(data, written, pinned, templates).filter(
+  const otherTexts = listWrittenTexts(data, written, pinned, templates, editing).filter(
     ({ path }) => !unfilled.some((one) => one.path === path),
   )
   return [
-    ...written.flatMap((variable) => checkPlaceholder(variable, names)),
-    ...pinned.flatMap((file) => checkPinnedFile(file, names, variables)),
+    ...written.flatMap((variable) => checkPlaceholder(variable, names, editing)),
+    ...pinned.flatMap((file) => checkPinnedFile(file, names, variables, editing)),
     ...unfilled,
     ...containers.flatMap((one) => checkCommandPlaceholders(one, imageWords)),
     ...checkEmbedded(otherTexts, names),
@@ -118,11 +130,15 @@ function listVariables(containers: Containers): Variable[] {
 function checkPlaceholder(
   { container, name, value }: Variable,
   secrets: ReadonlySet<string>,
+  { isCompose }: Editing,
 ): Finding[] {
   const [, braced, whole = braced] = SHELL_PLACEHOLDER.exec(value) ?? []
   const wanted = whole ?? findShellReference(value, (one) => secrets.has(one))
   if (wanted === undefined) return []
-  const message = `Kubernetes does not expand \${${wanted}}, so ${name} holds that public text. For a secret, write sealed.${wanted} as the whole value, or ${placeholderOf(wanted)} inside it.`
+  const advice = isCompose
+    ? adviseCompose(wanted)
+    : `For a secret, write sealed.${wanted} as the whole value, or ${placeholderOf(wanted)} inside it.`
+  const message = `Kubernetes does not expand \${${wanted}}, so ${name} holds that public text. ${advice}`
   return [makeFinding('warn', 'VARIABLE_PLACEHOLDER', `${container}.env.${name}`, message)]
 }
 
@@ -146,6 +162,7 @@ function checkPinnedFile(
   { container, name, text }: PinnedText,
   secrets: ReadonlySet<string>,
   variables: readonly Variable[],
+  { optIn }: Editing,
 ): Finding[] {
   const isScript = text.startsWith('#!') || name.endsWith('.sh')
   const own = new Set(variables.flatMap((one) => (one.container === container ? one.name : [])))
@@ -154,7 +171,11 @@ function checkPinnedFile(
     (one, before) => secrets.has(one) && !(own.has(one) && (isScript || before === '{')),
   )
   if (wanted === undefined) return []
-  const message = `Kubernetes does not expand \${${wanted}}, so ${name} holds that public text. For the secret, write ${placeholderOf(wanted)} in the file.`
+  // `inspect` fails a release that runs a filled script.
+  const advice = isScript
+    ? `Give the container the variable ${wanted}.`
+    : `For the secret, write ${placeholderOf(wanted)} in the file.${optIn}`
+  const message = `Kubernetes does not expand \${${wanted}}, so ${name} holds that public text. ${advice}`
   return [makeFinding('warn', 'VARIABLE_PLACEHOLDER', `${container}.volumeMounts`, message)]
 }
 
@@ -166,26 +187,42 @@ function listWrittenTexts(
   variables: readonly Variable[],
   pinned: readonly PinnedText[],
   templates: readonly Template[],
+  { isCompose, optIn }: Editing,
 ): WrittenText[] {
   const filled = new Set(templates.map(({ container, name }) => `${container} ${name}`))
   const isGuarded = readGuardTable(data) !== undefined
-  const describe = (path: string, { container, name, text }: PinnedText): WrittenText => ({
+  const textOf = ({ container, name, text }: PinnedText): string =>
+    filled.has(`${container} ${name}`) ? withoutPlaceholders(text) : text
+  const describe = (path: string, one: PinnedText, hint: WrittenText['hint']): WrittenText => ({
     path,
-    subject: name,
-    text: filled.has(`${container} ${name}`) ? withoutPlaceholders(text) : text,
-    hint: (secret) =>
-      `To put the secret inside other text, write exactly ${placeholderOf(secret)}${isGuarded ? '' : `, and ${OPT_IN}`}.`,
+    subject: one.name,
+    text: textOf(one),
+    hint,
   })
+  const advise = (secret: string): string =>
+    `To put the secret inside other text, write exactly ${placeholderOf(secret)}${isGuarded ? '' : `, and ${OPT_IN}`}.`
+  const adviseFile = (file: PinnedText, secret: string): string => {
+    if (!textOf(file).includes(placeholderOf(secret))) return advise(secret) + optIn
+    return isCompose ? FILL_FILES : 'Move the file from its ConfigMap’s binaryData to data.'
+  }
   const hint = (): string => 'The guard fills no command: pass the secret in a variable.'
   return [
     ...variables
       .filter(({ value }) => !isSealed(value))
-      .map((one) => describe(`${one.container}.env.${one.name}`, { ...one, text: one.value })),
+      .map((one) =>
+        describe(
+          `${one.container}.env.${one.name}`,
+          { ...one, text: one.value },
+          isCompose ? adviseCompose : advise,
+        ),
+      ),
     ...readContainers(data).flatMap(({ name, args, exec }) => [
       { path: `${name}.command`, subject: 'The command', text: args.join(' '), hint },
       { path: name, subject: 'A probe or hook', text: exec.flat().join(' '), hint },
     ]),
-    ...pinned.map((file) => describe(`${file.container}.volumeMounts`, file)),
+    ...pinned.map((file) =>
+      describe(`${file.container}.volumeMounts`, file, (secret) => adviseFile(file, secret)),
+    ),
   ]
 }
 

@@ -4,6 +4,7 @@ import { NEWEST_STRICT } from '../../chain/confirmations.ts'
 import type { Project } from '../../compose/project.ts'
 import { DOTENV } from '../../compose/sources.ts'
 import { type Io, readIfThere, readTextInput, UsageError } from '../../io.ts'
+import { answerNewFiles } from '../env/compose/answers.ts'
 import {
   convertProject,
   readEnvFile,
@@ -21,6 +22,7 @@ type ComposeApp = Pick<NewApp, 'name' | 'owner' | 'neighbours'> &
   Pick<Project, 'file' | 'isOwnHosts' | 'isAws'> & {
     envFile: string | undefined
     hasHttps: boolean
+    json: boolean | undefined
   }
 
 /** @param file - As the user has typed it. @throws UsageError */
@@ -45,7 +47,7 @@ export const deploymentName = (composeName: string, app?: string): string =>
 
 /** @throws UsageError, which names every obstacle */
 export async function draftFromCompose(given: Io, folder: string, app: ComposeApp): Promise<Draft> {
-  const { file, name, neighbours, owner, isOwnHosts, isAws } = app
+  const { file, name, neighbours, owner, isOwnHosts, isAws, hasHttps, json } = app
   const io = { ...given, readImage: memoizeImages(given) }
   const place = await locateCompose(io, folder, app)
   const env = app.envFile === undefined ? undefined : await readEnvFile(io, app.envFile)
@@ -58,19 +60,14 @@ export async function draftFromCompose(given: Io, folder: string, app: ComposeAp
     nameOf: (written) => deploymentName(written, appName),
   })
   const preview = async (setup: Setup) => {
-    const converted = await convertProject(io, {
-      app: folder,
-      hasHttps: app.hasHttps,
-      setup,
-      env,
-      owners,
-      strict: NEWEST_STRICT,
-    })
-    return { ...requireConversion(converted, env), ...converted, setup }
+    const input = { app: folder, setup, env, owners, hasHttps, strict: NEWEST_STRICT }
+    const attempt = await convertProject(io, input)
+    const converted = await answerNewFiles(io, input, attempt, { isInit: true, json })
+    return { ...requireConversion(converted, env), setup: { ...setup, answers: converted.answers } }
   }
   let result = await preview(setupOf(name))
   if (name === undefined && (await isNameTaken(io, result.name, neighbours)))
-    result = await preview(setupOf(basename(resolve(folder))))
+    result = await preview({ ...result.setup, ...setupOf(basename(resolve(folder))) })
   const path = join(folder, DEFAULT_MANIFEST)
   // An interrupted run leaves the same text.
   if (((await readIfThere(io, path, MANIFEST)) ?? result.manifest) !== result.manifest)
@@ -89,7 +86,7 @@ export async function draftFromCompose(given: Io, folder: string, app: ComposeAp
     settings: result.hasExecProbes ? { allow_exec_probes: true } : {},
     envFile: app.envFile ?? (hasDotenv ? dotenv : undefined),
     write: async (unsaved, config) => {
-      const files = { config, release: join(folder, 'release'), owner }
+      const files = { config, release: join(folder, 'release'), owner, json }
       await followCompose({ ...unsaved, readImage: io.readImage }, { ...files, setup, env })
     },
   }

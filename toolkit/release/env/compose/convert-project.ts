@@ -7,14 +7,13 @@ import { printable } from '../../../../sdk/node/printable.ts'
 import { type Attempt, type Conversion, convertCompose } from '../../../compose/convert.ts'
 import type { Lock } from '../../../compose/lock.ts'
 import type { Entry, Project } from '../../../compose/project.ts'
-import { Reader } from '../../../compose/reader.ts'
+import { type Obstacle, Reader } from '../../../compose/reader.ts'
 import { DOTENV } from '../../../compose/sources.ts'
+import type { Answer } from '../../../compose/visibility.ts'
 import { type Io, readInput, UsageError } from '../../../io.ts'
 import { ENV_FILE } from '../../../secrets/env-file.ts'
 import { readEntry } from '../../folder/compose-entries.ts'
-import { LOCK_FILE } from '../../folder/compose-lock.ts'
 import { findCredentials, OWNER_KEY_VARIABLES } from '../env-rules.ts'
-import { findWhyPrivate } from './privacy.ts'
 
 const MAX_PROJECT_BYTES = 16 * 1024 * 1024
 const MAX_LISTED = 100
@@ -27,8 +26,14 @@ export const readEnvFile = async (io: Io, file: string): Promise<EnvFile> => ({
   bytes: await readInput(io, file, ENV_FILE),
 })
 
+/** By a file's absolute path. */
+type Answers = ReadonlyMap<string, Answer>
+
 export type Setup = Pick<Lock, 'file' | 'folder' | 'root' | 'isOwnHosts' | 'isAws'> &
-  Pick<Project, 'text' | 'nameOf' | 'projectName' | 'isNew'>
+  Pick<Project, 'text' | 'nameOf' | 'projectName' | 'isNew'> & {
+    /** Those that the preview of `init` has got. */
+    answers?: Answers
+  }
 
 export type ProjectInput = Pick<Project, 'earlier' | 'hasHttps' | 'httpsPort' | 'strict'> & {
   /** The app's folder, at which the paths of `setup` begin. */
@@ -39,7 +44,13 @@ export type ProjectInput = Pick<Project, 'earlier' | 'hasHttps' | 'httpsPort' | 
 }
 
 /** `images` tells for each image whether it could be read. `file` is for messages. */
-export type Converted = Attempt & { file: string; images: ReadonlyMap<string, boolean> }
+export type Converted = Attempt & {
+  file: string
+  images: ReadonlyMap<string, boolean>
+  answers: Answers
+  /** Converts again, with the files as they were read before the question. */
+  withAnswers: (answers: Answers) => Promise<Converted>
+}
 
 /** The owner's key counts under any name if `.env` also has it under one of ours. */
 export const credentialTest = (
@@ -70,10 +81,7 @@ export async function convertProject(io: Io, input: ProjectInput): Promise<Conve
   const images = new Map<string, ImageConfig | undefined>()
   const paths = new Set<string>()
   const names = new Map<string, [name: string, withUsers: boolean]>()
-  const compose = setup.file === '-' ? folder : resolve(file)
-  const places = { folder, compose, lock: resolve(app, LOCK_FILE) }
-  const reasons = new Map<string, string | undefined>()
-  const unchecked = new Set<string>()
+  const answers = new Map(setup.answers)
   const project: Project = {
     ...setup,
     ...rest,
@@ -85,10 +93,7 @@ export async function convertProject(io: Io, input: ProjectInput): Promise<Conve
       if (!entries.has(path)) paths.add(path)
       return entries.get(path) ?? { kind: 'missing' }
     },
-    whyPrivate: (path) => {
-      if (!reasons.has(path)) unchecked.add(path)
-      return reasons.get(path)
-    },
+    answerOf: (path) => answers.get(path),
     image: (name, withUsers) => {
       names.set(`${withUsers} ${name}`, [name, withUsers])
       return images.get(`${withUsers} ${name}`)
@@ -96,34 +101,36 @@ export async function convertProject(io: Io, input: ProjectInput): Promise<Conve
   }
   const controlsApp = credentialTest(new Reader(project).variablesIn(dotenv, DOTENV), owners)
   let room = MAX_PROJECT_BYTES
-  for (;;) {
-    paths.clear()
-    names.clear()
-    unchecked.clear()
-    const result = convertCompose({ ...project, controlsApp })
-    for (const path of paths) {
-      const entry = await readEntry(io, app, path)
-      room -= entry.kind === 'file' ? entry.bytes.length : 0
-      if (room < 0)
-        throw new UsageError(
-          `${printable(file)}: the mounted files have more than ${MAX_PROJECT_BYTES} bytes; put them into an image`,
+  const withAnswers = async (more: Answers): Promise<Converted> => {
+    for (const [path, answer] of more) answers.set(path, answer)
+    for (;;) {
+      paths.clear()
+      names.clear()
+      const result = convertCompose({ ...project, controlsApp })
+      for (const path of paths) {
+        const entry = await readEntry(io, app, path)
+        room -= entry.kind === 'file' ? entry.bytes.length : 0
+        if (room < 0)
+          throw new UsageError(
+            `${printable(file)}: the mounted files have more than ${MAX_PROJECT_BYTES} bytes; put them into an image`,
+          )
+        entries.set(path, entry)
+      }
+      // An image's name may depend on a file that was unread.
+      if (paths.size > 0) continue
+      const unread = [...names].filter(([key]) => !images.has(key))
+      if (unread.length === 0) {
+        const isRead = [...names].map(
+          ([key, [name]]) => [name, images.get(key) !== undefined] as const,
         )
-      entries.set(path, entry)
-    }
-    // An image's name may depend on a file that was unread.
-    if (paths.size > 0) continue
-    for (const path of unchecked) reasons.set(path, await findWhyPrivate(io, places, path))
-    const unread = [...names].filter(([key]) => !images.has(key))
-    if (unread.length === 0 && ![...unchecked].some((path) => reasons.get(path))) {
-      const isRead = [...names].map(
-        ([key, [name]]) => [name, images.get(key) !== undefined] as const,
+        return { ...result, file, images: new Map(isRead), answers, withAnswers }
+      }
+      await Promise.all(
+        unread.map(async ([key, one]) => images.set(key, await readConfig(io, ...one))),
       )
-      return { ...result, file, images: new Map(isRead) }
     }
-    await Promise.all(
-      unread.map(async ([key, one]) => images.set(key, await readConfig(io, ...one))),
-    )
   }
+  return withAnswers(new Map())
 }
 
 /** An image that cannot be read, as before it is pushed, is no obstacle. `deploy` says why. */
@@ -135,17 +142,23 @@ async function readConfig(io: Io, name: string, layers: boolean): Promise<ImageC
 /** @throws UsageError, which names every obstacle */
 export function requireConversion(converted: Converted, env: EnvFile | undefined): Conversion {
   if (!('obstacles' in converted)) return converted
-  const { obstacles } = converted
+  throw obstacleError(converted.file, converted.obstacles, env)
+}
+
+export function obstacleError(
+  compose: string,
+  obstacles: readonly Obstacle[],
+  env?: EnvFile,
+): UsageError {
   const lines = obstacles.slice(0, MAX_LISTED).map(({ file, line, service, message }) => {
     const name = (file === DOTENV && env?.name) || file
     const place = [name, line > 0 && `line ${line}`, service && `service ${service}`]
     return printable(`- ${place.filter(Boolean).join(', ')}: ${message}`)
   })
   if (obstacles.length > MAX_LISTED) lines.push(`- and ${obstacles.length - MAX_LISTED} more`)
-  throw new UsageError(
-    [
-      `${printable(converted.file)} cannot become a pod as it is, so nothing was written:`,
-      ...lines,
-    ].join('\n'),
+  return new UsageError(
+    [`${printable(compose)} cannot become a pod as it is, so nothing was written:`, ...lines].join(
+      '\n',
+    ),
   )
 }

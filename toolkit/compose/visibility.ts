@@ -1,0 +1,76 @@
+/** The one rule by which a local file is sealed, is public, or needs the user's answer. Pure. @module */
+import { posix } from 'node:path'
+import { isSealed } from '../../policy/prepare/resources.ts'
+import { fingerprint } from '../chain/release-info.ts'
+import type { Location, Reader } from './reader.ts'
+import { mountId } from './sealing.ts'
+
+/** `unasked`: public, because `init` had no terminal. */
+export type Answer = 'sealed' | 'public' | 'unasked'
+
+export type LocalFile = Location & {
+  /** For messages, without a value of `.env`. */
+  written: string
+  /** The path in the container. */
+  target: string
+  /** The mounted folder that has the file, as `written`. */
+  folder?: string
+  /** Of a file that the service gets through `secrets`. */
+  secretName?: string | undefined
+}
+
+const KEY_NAME =
+  /(?:^|[._-])(?:env|keys?|privkey|keypair|keystore|secrets?|password|passwd|htpasswd|pgpass|netrc|token|jwt|jwtsecret|credentials?|wallet|mnemonic)(?:$|[._-](?:txt|json|hex|pem|local|prod|production|dev|development|staging)$)|^\.env\.|^id_(?:rsa|ecdsa|ed25519)$/i
+const PRIVATE_KEY = /-----BEGIN [A-Z ]{0,32}PRIVATE KEY|AGE-SECRET-KEY-/
+const SECRETS_FOLDER = /(?:^|\/)\.?secrets\//
+
+/** @returns `undefined` if nobody has said yet whether the file is public. */
+export function findAnswer(reader: Reader, file: LocalFile, text: string): Answer | undefined {
+  const { project, findings, service } = reader
+  const asksUser = reader.enforces('file-answers')
+  const listed = asksUser ? findings.listed.get(file.path) : undefined
+  if (file.secretName !== undefined || listed === 'secrets') return 'sealed'
+  const wasSealed = [file.id, mountId(service, file.target)].some((one) =>
+    findings.sealedFiles.has(one),
+  )
+  if (wasSealed || isKeyFile(reader, file, text)) {
+    if (listed === 'configs') reader.differ('sealed-config', file.written)
+    return 'sealed'
+  }
+  const isKnown = asksUser ? wasPublic(reader, file, text) : !isNewSource(reader, file)
+  return listed === 'configs' || isKnown ? 'public' : project.answerOf(file.path)
+}
+
+export function isNewSource({ project }: Reader, { id, path }: Location): boolean {
+  const { pinned } = project.earlier ?? {}
+  return !pinned?.has(id) || (pinned.get(id) ?? path) !== path
+}
+
+function wasPublic({ project, service }: Reader, file: LocalFile, text: string): boolean {
+  const { publicFiles, mounts = [] } = project.earlier ?? {}
+  // Without a lock file, pod.yaml is the record. Another text than its own is a conflict of the merge.
+  if (publicFiles === undefined)
+    return mounts.some(({ files }) => files.some(({ id }) => id === mountId(service, file.target)))
+  return publicFiles.some(
+    (one) =>
+      one.path === file.path || (one.id === file.id && one.fingerprint === fingerprint(text)),
+  )
+}
+
+function isKeyFile(
+  { findings }: Reader,
+  { path, written, target }: LocalFile,
+  text: string,
+): boolean {
+  const isOnlyKey =
+    /^(?:0x)?[\da-f]{64}\s*$/i.test(text) || /^\[(?:\d{1,3}, ?){63}\d{1,3}\]\s*$/.test(text)
+  return (
+    isSealed(text) ||
+    [path, target].some((one) => KEY_NAME.test(posix.basename(one))) ||
+    [written, target].some((one) => SECRETS_FOLDER.test(one)) ||
+    PRIVATE_KEY.test(text) ||
+    isOnlyKey ||
+    findings.privateTexts.has(text) ||
+    [...findings.credentials].some((value) => text.includes(value))
+  )
+}
