@@ -22,7 +22,8 @@ const formatHeader = ({ hasDotenv }: Parts): string =>
   `# Edit this file or the Compose file, then run "eigenx-tee deploy${hasDotenv ? ' --env-file FILE' : ''}", which applies a prepared copy from release/.\n`
 const COMMENTS = {
   strategy: 'Only one pod can have the volume.',
-  automountServiceAccountToken: 'The host would choose the contents of both.',
+  automountServiceAccountToken:
+    'Off, because the host could forge the token and the variables of Services.',
   hostAliases: 'The containers share one address, so every service’s name means this pod.',
   initContainers:
     'These start first, in this order. With restartPolicy: Always, one keeps running.',

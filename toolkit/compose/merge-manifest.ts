@@ -34,8 +34,12 @@ export function mergeManifest(texts: {
 }): MergeReport & { text: string } {
   const report: MergeReport = { conflicts: [], kept: [], added: [], replacedImages: [] }
   if (texts.base === texts.theirs) return { ...report, text: texts.ours }
-  if (texts.base === texts.ours) return { ...report, text: texts.theirs }
   const theirs = indexDocuments(texts.theirs)
+  if (texts.base === texts.ours) {
+    // A newer version's comments alone are no reason to change the file.
+    const isSame = isDeepStrictEqual(valuesOf(indexDocuments(texts.ours)), valuesOf(theirs))
+    return { ...report, text: isSame ? texts.ours : texts.theirs }
+  }
   const ours = indexDocuments(texts.ours, theirs.get(WORKLOAD))
   const own = valuesOf(ours)
   const { namespace } = asRecord(own.get(WORKLOAD)?.metadata)

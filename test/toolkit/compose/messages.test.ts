@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
 import { deployFiles } from '../release/deploy-kit.ts'
-import { converted, INIT, ioOf } from './follow-kit.ts'
+import { converted, INIT, ioOf, LOCK } from './follow-kit.ts'
 
 const SOURCES = {
   'compose.yaml': 'services:\n  app: { image: a, environment: [TOKEN, LEVEL=info] }\n',
@@ -27,4 +27,12 @@ it('a dry run names an unread .env once, and claims no update', async () => {
   ])
   app.edit('compose.yaml', 'info', 'debug')
   expect((await dryRun({ envFile: '.env' })).join()).toContain('has changes for pod.yaml')
+})
+
+it('the comments of an earlier version are no change of pod.yaml', async () => {
+  const app = await converted(SOURCES)
+  for (const path of ['pod.yaml', LOCK]) app.edit(path, '# Off, because', '# Older words')
+  const before = app.text('pod.yaml')
+  await app.run(INIT)
+  expect(app.text('pod.yaml')).toBe(before)
 })

@@ -483,3 +483,41 @@ it('init --compose and deploy release an app, its database and a proxy', async (
     })
   }
 })
+
+it.each([
+  ['terminal', '"app" "example-password"\n', ['', 'public', 'public']],
+  ['script', 'password: example-password\n', undefined],
+])(
+  'a first init in a %s seals a password, and deploy follows a public file',
+  async (name, users, answers) => {
+    const files: Checkout['files'] = {
+      'network.toml': network,
+      'compose.yaml': `services:
+  app:
+    image: registry.example.com/app:1
+    entrypoint: [/start.sh]
+    volumes: [./users:/etc/users, ./site.conf:/etc/site.conf, ./start.sh:/start.sh]`,
+      '.env': 'TOKEN=example-token',
+      'site.conf': 'listen 8080;',
+      'start.sh': '#!/bin/sh\nexec /app\n',
+      users,
+    }
+    const lines: string[] = []
+    const io = { ...ioOf(files, lines), now: () => new Date() }
+    const init = `init --compose compose.yaml --name ${name} --disclose --helper-access none --method aws-snp-nitrotpm`
+    const terminal = answers && { ask: async () => answers.shift() }
+    expect(await run(init.split(' '), { ...io, ...terminal }), lines.join('\n')).toBe(0)
+    files['site.conf'] = 'listen 8080; gzip on;'
+    const { readImage, listFolder } = io
+    const { publication, said } = await deployFiles(
+      files,
+      { envFile: '.env' },
+      { readImage, listFolder },
+    )
+    expect(publication?.status, said).toMatch(/^(?!refused)/)
+    const holders = (text: string) =>
+      Object.keys(files).filter((path) => String(files[path]).includes(text))
+    expect(holders('gzip on')).toContain('release/pod.yaml')
+    expect(holders('example-password')).toEqual(['users'])
+  },
+)

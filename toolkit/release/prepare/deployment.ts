@@ -56,7 +56,7 @@ spec:
     metadata:
       labels: { app: ${name} }
     spec:
-      # The host would choose the contents of both.
+      # Off, because the host could forge the token and the variables of Services.
       automountServiceAccountToken: false
       enableServiceLinks: false${ifVolume(`\n      volumes: [{ name: data, persistentVolumeClaim: { claimName: ${claim} } }]`)}
       containers:
