@@ -448,7 +448,7 @@ export const FINDING_TEXTS = {
   ),
   VOLUME_HIDES_FILES: warn(
     (path: string) =>
-      `The image has files in ${path}. Unlike Docker, the pod does not copy them into a new volume. If the app needs them, copy them with an init container: docs/how-to/port-an-app.md#users-owners-and-the-images-files`,
+      `The image has files in ${path}. Unlike Docker, the pod does not copy them into a new volume. If the app needs them, copy them with an init container: docs/how-to/compose.md#users-owners-and-the-images-files`,
   ),
   VOLUME_OWNER: warn(
     (path: string, uid: number) =>
