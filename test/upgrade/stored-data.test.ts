@@ -190,7 +190,7 @@ describe.each(RELEASES)('data of %s', (release) => {
       const sets = new Map(stored.map(([hash, set]) => [hash, { ...set, ...set.block }]))
       // Later stores have dropped their oldest epochs with their operator sets, which had the same members.
       const dropped = since('b286ed7d')
-        ? ((await stateOf(store)).log.winners[0]?.body.epoch ?? 0)
+        ? ((await stateOf(store)).log.winners[0]?.output.epoch ?? 0)
         : 0
       const [members = expect.unreachable()] = sets.values()
       const log = fixture.entries.reduce((state, entry) => {
