@@ -53,7 +53,7 @@ const cleanup = createCleanup()
 afterAll(() => cleanup.run(), TIMEOUT_MS)
 let cluster: Cluster
 let devnet: Devnet
-const compose: Record<string, Record<string, Record<string, unknown>>> = {}
+let compose: Record<string, Record<string, Record<string, unknown>>> = {}
 const dotenv = new Map([['DB_PASSWORD', 'the-database-password']])
 
 const at = (name: string) => join(cluster.folder, 'my-app', name)
@@ -150,7 +150,7 @@ describe.runIf(hasTools)('the page on an app’s data', { timeout: TIMEOUT_MS },
     expect(await follow(shell)).toContain('template1')
     expect(await readPod()).toEqual({ containers: ['admin', 'app', 'db'], denied: [] })
     expect(await type('git grep --untracked -l "PRIVATE KEY" || true')).toBe('')
-    const other = 'sed s/login_key/host_key/ admin/ssh > ../other; ssh -F ../other admin true'
+    const other = 'sed s/login_key/host_key/ admin-ssh/config > ../other; ssh -F ../other admin true'
     await expect(type(other)).rejects.toThrow('Permission denied (publickey)')
   })
 
@@ -178,14 +178,14 @@ describe.runIf(hasTools)('the page on an app’s data', { timeout: TIMEOUT_MS },
 
   test('resets a password with a job', async () => {
     delete compose.services?.app?.entrypoint
-    const job = blocksOf('Run an admin command').map((one) => one.replace('=reset', '=admin,reset'))
-    expect(await follow(job)).toContain('UPDATE 1')
+    expect(await follow(blocksOf('Run an admin command'))).toContain('UPDATE 1')
     expect(await readPod()).toEqual({ containers: ['admin', 'app', 'db', 'reset'], denied: [] })
     expect(readFileSync(at('release/pod.yaml'), 'utf8')).not.toContain(dotenv.get('NEW_PASSWORD'))
   })
 
   test('removes the shell, the job and the old claim, and keeps the data', async () => {
-    await follow([...blocksOf('Close the shell'), ...restore.slice(3)])
+    compose = {}
+    await follow([...blocksOf('Manage'), ...blocksOf('Close the shell'), ...restore.slice(3)])
     expect(await readPod()).toEqual({ containers: ['app', 'db'], denied: [] })
     const rows = [`1|alice|${dotenv.get('NEW_PASSWORD')}`, ...data.rows.slice(1)]
     expect(await readData()).toEqual({ ...data, rows })
