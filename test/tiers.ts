@@ -45,6 +45,7 @@ export const LONG_TESTS: Readonly<Record<'extended' | 'system' | 'devnet', reado
     'e2e/change-guest.',
     'e2e/https-cloud.',
     'e2e/independent-operators.',
+    'e2e/new-network.',
     'e2e/platforms.',
     'e2e/pruned.',
     'helper/containers/restarts.',

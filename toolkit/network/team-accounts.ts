@@ -48,7 +48,7 @@ export async function generateSeat(
   const path = pattern && accountPath(pattern, place.number)
   if (path && (await readIfThere(io, path, KEY_FILE)) !== undefined)
     throw new UsageError(
-      `--account-key: ${path} exists, and a new operator needs a new account: choose another path; nothing was overwritten`,
+      `--account-key: ${path} exists, but no operator of this team uses it; nothing was overwritten. If an interrupted run left that file, rename it. If it is another network’s, choose another path`,
     )
   const keys = generateKeys()
   const accountKey = path ? generatePrivateKey().slice(2) : keys.signingKey

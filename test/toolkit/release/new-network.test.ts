@@ -5,6 +5,7 @@ import { openEnvironment } from '../../../helper/identity/environment.ts'
 import { bytesToHex } from '../../../sdk/bytes.ts'
 import { partialSign, publicShareOf } from '../../../sdk/crypto/bls.ts'
 import * as masterKey from '../../../toolkit/chain/master-key.ts'
+import * as networks from '../../../toolkit/network/open.ts'
 import {
   APP,
   type Checkout,
@@ -29,7 +30,10 @@ ${['allocation_manager', 'key_registrar', 'epoch_log', 'avs'].map((key) => `${ke
 app_controller = "${APP}"
 operator_set_id = 0
 `
-const OLD_NETWORK = NETWORK.replace(NEW_KEY, MASTER_PUBLIC_KEY).replaceAll(REGISTRY, APP)
+const OLD_NETWORK = NETWORK.replace(NEW_KEY, MASTER_PUBLIC_KEY)
+  .replaceAll(REGISTRY, APP)
+  .replace('set_id = 0', 'set_id = 3')
+const STRICT = { 'eigenx.release.toml': 'strict = "0.10"' }
 const CONFIG = `# ours\nallow_socket_get = false\n${configOf(APP)}operator_set_id = 3\n`
 
 let released: Files
@@ -102,7 +106,11 @@ describe('release rotate with another network.toml', () => {
     const resumed = moving({ ...app.files, 'eigenx.toml': CONFIG })
     await resumed.run('release rotate')
     expect(resumed.files).toEqual(app.files)
-    await expectRefusal(moving({ ...app.files, 'network.toml': OLD_NETWORK }), '', 'used already')
+    await expectRefusal(
+      moving({ ...app.files, ...STRICT, 'network.toml': OLD_NETWORK }),
+      '',
+      'used already',
+    )
   })
 
   it('moves an app without secrets that lists four generations and reads the chain itself', async () => {
@@ -119,7 +127,7 @@ describe('release rotate with another network.toml', () => {
   })
 
   it.each([
-    ['another app registry', { 'network.toml': NETWORK.replace(APP, REGISTRY) }],
+    ['another app registry', { ...STRICT, 'network.toml': NETWORK.replace(APP, REGISTRY) }],
     ['run "network update"', { 'network.toml': NETWORK.replace(/master_.*\n/, '') }],
     [
       'cannot be edited in place',
@@ -131,6 +139,13 @@ describe('release rotate with another network.toml', () => {
     expectRefusal(moving(files), '--derive-mnemonic', message),
   )
 
+  it('refuses a new set that has imported the leaked key', async () => {
+    const facts = { masterPublicKey: MASTER_PUBLIC_KEY, bootstrapUrls: [], operators: [] }
+    vi.spyOn(networks, 'readSetFacts').mockResolvedValue(facts)
+    const app = moving({ 'network.toml': NETWORK.replace(/master_.*\n/, '') })
+    await expectRefusal(app, '--derive-mnemonic --rpc-url http://127.0.0.1:1', 'no other master')
+  })
+
   it('refuses a key that the EpochLog does not certify', async () => {
     vi.spyOn(masterKey, 'readMasterKey').mockResolvedValue(MASTER_PUBLIC_KEY)
     const text = NETWORK.replace('[chain]', '$&\nrpc_urls = ["http://127.0.0.1:1"]')
@@ -141,7 +156,10 @@ describe('release rotate with another network.toml', () => {
     ['eigenx.toml', undefined, OLD_NETWORK],
     ['eigenx.toml', 'another chain', NETWORK.replace('31337', '1')],
     ['eigenx.toml', 'cannot be read', NETWORK.slice(0, 99)],
-    ['staging/eigenx.toml', 'is not beside', NETWORK],
+    ['eigenx.toml', 'another app registry', NETWORK.replace(APP, REGISTRY)],
+    ['eigenx.toml', 'no other master public key', NETWORK.replace(NEW_KEY, MASTER_PUBLIC_KEY)],
+    ['staging/eigenx.toml', 'only an eigenx.toml beside it', NETWORK],
+    ['prod.toml', 'only an eigenx.toml beside it', NETWORK],
   ])('rotates %s within its network, with the warning %s', async (path, warning, network) => {
     const app = checkout({ [path]: CONFIG, 'network.toml': network })
     const { said } = await app.run(`release rotate --config ${path}`)

@@ -1,11 +1,12 @@
 /** Whether `release rotate` moves the app to the network of a changed network.toml, and its eigenx.toml there. @module */
 
-import { dirname, join } from 'node:path'
+import { basename, dirname, join } from 'node:path'
 import { type EigenxConfig, parseEigenxToml } from '../../../helper/config/eigenx-toml.ts'
 import { NETWORK_FILE, type Network } from '../../../kms/network/file.ts'
 import { givenRpcUrls } from '../../../kms/network/providers.ts'
 import { isEigenxError, unlessRefused } from '../../../sdk/errors.ts'
 import type { ChainOptions } from '../../chain/app-chain.ts'
+import { isStrictSince } from '../../chain/confirmations.ts'
 import { describeKeyChange, type KeySource, keySourceOf } from '../../chain/release-info.ts'
 import { type Io, readIfThere, UsageError } from '../../io.ts'
 import { parseNetworkFile } from '../../network/file-text.ts'
@@ -16,6 +17,7 @@ import {
   withNetworkChain,
 } from '../../network/open.ts'
 import { warnUser } from '../../notices.ts'
+import { readSettings, settingsPath } from '../../settings/settings.ts'
 import { setTomlValue } from '../../toml-edit.ts'
 import { findForeignSettings } from '../prepare/network-pins.ts'
 
@@ -34,29 +36,47 @@ type App = {
 type Options = ChainOptions & { config: string }
 type Pins = Pick<SetFacts, 'masterPublicKey' | 'bootstrapUrls'>
 
-/** @returns `undefined` if the app stays on its network. @throws UsageError; EigenxError */
+type Found = { file: string; network: Network }
+/** `obstacle` says why the app cannot move to the file's network. */
+type Blocked = { file: string; obstacle: string }
+
+/**
+ * Only the network.toml beside an eigenx.toml moves an app. Any other pair of files may belong to two apps.
+ * @returns `undefined` if the app stays on its network.
+ * @throws UsageError; EigenxError
+ */
 export async function planMove(io: Io, app: App, options: Options): Promise<Move | undefined> {
-  const { config, usedKeys } = app
-  const found = await findOtherNetwork(io, config, options.config)
-  if (found === undefined) return undefined
+  const folder = dirname(options.config)
+  const beside = join(folder, FILE_NAME)
+  for (const file of new Set([beside, FILE_NAME, join(folder, '..', FILE_NAME)])) {
+    const found = await readOtherNetwork(io, file, app, options)
+    if (found === undefined) continue
+    const isOwn = file === beside && basename(options.config) === 'eigenx.toml'
+    if (isOwn && 'network' in found) return moveTo(io, app, found, options)
+    const cause = `${file} ${'obstacle' in found ? found.obstacle : 'describes another network, but moves only an eigenx.toml beside it'}`
+    const settings = isOwn ? await readSettings(io, settingsPath(options.config)) : undefined
+    if (isStrictSince(settings?.strict, '0.10'))
+      throw new UsageError(
+        `${cause}. Nothing was changed. To rotate within the app's network, put that network's file there. To move, see ${MOVE_GUIDE}`,
+      )
+    warnUser(io, `the app STAYS on its network, because ${cause}. To move, see ${MOVE_GUIDE}.`)
+    break
+  }
+  return undefined
+}
+
+async function moveTo(io: Io, app: App, found: Found, options: Options): Promise<Move> {
   const { file, network } = found
-  const refusal = (cause: string): Error =>
-    new UsageError(
-      `${file} ${cause}. Nothing was changed. To rotate within the app's network, put that network's file there. To move, see ${MOVE_GUIDE}`,
-    )
-  const registry = options.appController ?? config.operators.appController
-  if (registry !== undefined && registry.toLowerCase() !== network.config.contracts.appController)
-    throw refusal('describes a network with another app registry, where this app does not exist')
-  // An outdated file would seal the replaced secrets to the leaked key again.
-  if (usedKeys.some((used) => isKeyOf(network, config, used)))
-    throw refusal('describes another network, which a release of this app has used already')
   const pins = await readPins(io, found, options)
+  const { masterPublicKey } = pins
+  // The file need not have pinned the key that the chain has just shown.
+  const obstacle = findObstacle({ ...network, masterPublicKey }, app, options)
+  if (obstacle !== undefined) throw new UsageError(`${file} ${obstacle}. Nothing was changed`)
   const toml = withOperators(app, network, pins)
-  if (toml === undefined)
-    throw refusal(
-      `describes another network, but ${options.config} cannot be edited in place: it needs an [operators] header above all operator settings, and no kms_url`,
-    )
-  return { file, masterPublicKey: pins.masterPublicKey, toml }
+  if (toml !== undefined) return { file, masterPublicKey, toml }
+  throw new UsageError(
+    `${file} describes another network, but ${options.config} cannot be edited in place: it needs an [operators] header above all operator settings, and no kms_url`,
+  )
 }
 
 function isKeyOf(network: Network, config: EigenxConfig, source: KeySource): boolean {
@@ -69,35 +89,43 @@ function isKeyOf(network: Network, config: EigenxConfig, source: KeySource): boo
 const pinnedKey = ({ masterPublicKey, config }: Network): string | undefined =>
   masterPublicKey ?? config.epoch.masterPublicKey
 
-type Found = { file: string; network: Network }
-
-/** Only a file beside eigenx.toml moves an app: a file further up may belong to other apps. */
-async function findOtherNetwork(
+/** @returns `undefined` if the file is missing, or describes the app's present network. */
+async function readOtherNetwork(
   io: Io,
-  config: EigenxConfig,
-  configPath: string,
-): Promise<Found | undefined> {
-  const folder = dirname(configPath)
-  const beside = join(folder, FILE_NAME)
-  const stay = (cause: string): undefined =>
-    void warnUser(io, `the app STAYS on its network, because ${cause}. To move, see ${MOVE_GUIDE}.`)
-  for (const file of new Set([beside, FILE_NAME, join(folder, '..', FILE_NAME)])) {
-    let network: Network
-    try {
-      const text = await readIfThere(io, file, NETWORK_FILE)
-      if (text === undefined) continue
-      network = parseNetworkFile(text, file)
-    } catch (error) {
-      if (!isEigenxError(error) && !(error instanceof UsageError)) throw error
-      const cause = isEigenxError(error) ? error.shortMessage : error.message
-      return stay(`its network file cannot be read (${cause})`)
-    }
-    if (isKeyOf(network, config, keySourceOf(config))) return undefined
-    if (network.config.chain.chainId !== config.chain?.chainId)
-      return stay(`${file} describes a network on another chain`)
-    if (file === beside) return { file, network }
-    return stay(`${file}, which describes another network, is not beside ${configPath}`)
+  file: string,
+  app: App,
+  options: Options,
+): Promise<Found | Blocked | undefined> {
+  try {
+    const text = await readIfThere(io, file, NETWORK_FILE)
+    if (text === undefined) return undefined
+    const network = parseNetworkFile(text, file)
+    if (findForeignSettings(network, app.config).length === 0) return undefined
+    const obstacle = findObstacle(network, app, options)
+    return obstacle === undefined ? { file, network } : { file, obstacle }
+  } catch (error) {
+    if (!isEigenxError(error) && !(error instanceof UsageError)) throw error
+    const cause = isEigenxError(error) ? error.shortMessage : error.message
+    return { file, obstacle: `cannot be read (${cause})` }
   }
+}
+
+function findObstacle(
+  network: Network,
+  { config, usedKeys }: App,
+  options: Options,
+): string | undefined {
+  const { chain, contracts } = network.config
+  const registry =
+    options.appController ?? config.operators.appController ?? contracts.appController
+  if (chain.chainId !== config.chain?.chainId) return 'describes a network on another chain'
+  if (registry.toLowerCase() !== contracts.appController)
+    return 'names another app registry, where this app does not exist'
+  if (isKeyOf(network, config, keySourceOf(config)))
+    return 'names other contracts, but no other master public key'
+  // An outdated file would seal the replaced secrets to the leaked key again.
+  if (usedKeys.some((used) => isKeyOf(network, config, used)))
+    return 'describes another network, which a release of this app has used already'
   return undefined
 }
 
