@@ -95,6 +95,7 @@ export function createLimitedServer(
     const connection = admit(request)
     if (connection === undefined) return
     connection.request = request
+    if (!server.listening) response.shouldKeepAlive = false
     if (hasBody(request)) {
       joinChunks(request)
       closeAfterBody(request)

@@ -67,6 +67,7 @@ export function createLimitedServer(tls, onRequest, onUpgrade, limits = LIMITS) 
     const connection = admit(request);
     if (connection === void 0) return;
     connection.request = request;
+    if (!server.listening) response.shouldKeepAlive = false;
     if (hasBody(request)) {
       joinChunks(request);
       closeAfterBody(request);

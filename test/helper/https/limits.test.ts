@@ -96,6 +96,17 @@ test('a closing server waits for open requests, and for no other connection', as
   await closed
 })
 
+test('a client that pipelines cannot keep a closing server open', async () => {
+  const { app, server, open } = await start({}, () => {})
+  const [busy, [, first]] = await Promise.all([open(GET), once(app, 'request')])
+  server.close()
+  busy.write(GET.repeat(3))
+  await once(server, 'request')
+  app.on('request', (_, response) => response.end())
+  first.end()
+  expect((await text(busy)).match(/ 200 /g)).toHaveLength(2)
+})
+
 test('a handshake that trickles is ended', async () => {
   const { target } = await start({ headerMs: 100 })
   const socket = watch(connectTcp(target)).resume()
