@@ -1,6 +1,7 @@
 /** The images of docs/how-to/manage-an-apps-data.md, from the programs of `.ci/install-admin-tools`. @module */
 import { readdirSync, readFileSync } from 'node:fs'
 import { basename } from 'node:path'
+import { rootCertificates } from 'node:tls'
 import {
   type Files,
   makeLayer,
@@ -75,7 +76,13 @@ export async function makeImages(sshd: string): Promise<Record<string, Image>> {
       { Entrypoint: ['/bin/sh', '-c', sshd] },
       { ...readPrograms([`${ADMIN_TOOLS}/usr/sbin/sshd`]), '/run/sshd/.keep': '' },
     ),
-    foundry: await image({}, readPrograms([`${ADMIN_TOOLS}/usr/bin/cast`])),
+    foundry: await image(
+      {},
+      {
+        ...readPrograms([`${ADMIN_TOOLS}/usr/bin/cast`]),
+        '/etc/ssl/certs/ca-certificates.crt': rootCertificates.join('\n'),
+      },
+    ),
     node: await nodeImage({}, readPrograms(['/usr/bin/flock', '/usr/bin/fallocate'])),
   }
 }

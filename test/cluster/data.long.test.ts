@@ -150,7 +150,8 @@ describe.runIf(hasTools)('the page on an app’s data', { timeout: TIMEOUT_MS },
     expect(await follow(shell)).toContain('template1')
     expect(await readPod()).toEqual({ containers: ['admin', 'app', 'db'], denied: [] })
     expect(await type('git grep --untracked -l "PRIVATE KEY" || true')).toBe('')
-    const other = 'sed s/login_key/host_key/ admin-ssh/config > ../other; ssh -F ../other admin true'
+    const other =
+      'grep -v IdentityFile admin-ssh/config > ../other; ssh -F ../other -i admin-ssh/host_key admin true'
     await expect(type(other)).rejects.toThrow('Permission denied (publickey)')
   })
 

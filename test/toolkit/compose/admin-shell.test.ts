@@ -1,4 +1,5 @@
 /** The parts of docs/how-to/manage-an-apps-data.md that test/cluster/data.long.test.ts does not follow. */
+import { execFileSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { ROOT } from '../../kit/child.ts'
@@ -43,4 +44,10 @@ spec:
   const initdata = app.text('release/initdata.toml')
   expect(initdata).toMatch(/host_key.*HOST_KEY/)
   expect(initdata).toMatch(/login_key\.pub.*sha256/)
+})
+
+test('the load balancer’s address cannot add a line to the SSH configuration', () => {
+  const kubectl = `kubectl() { printf 'lb.example\\nPort 1'; }`
+  const script = `${kubectl}\ncat <<END\n${/^HostName .*/m.exec(page)}\nEND`
+  expect(String(execFileSync('sh', ['-c', script]))).toBe('HostName lb.examplePort1\n')
 })
