@@ -45,6 +45,8 @@ export type Conversion = {
   /** Those that the pod gets, and the other variables of `.env`. */
   secrets: NamedSecret[]
   hasExecProbes: boolean
+  /** As in the lock file. */
+  imageVolumes: string[]
   /** Values of `deploy --image`, for the images that are still to be built. */
   imageFlags: string[]
 }
@@ -143,7 +145,7 @@ function convert(root: Reader): Draft | undefined {
   const ports = convertPorts(root, services, top.networks, (one) => images.get(one)?.config)
   const hostAliases = convertHosts(root, services, top.networks)
   const storage = convertVolumes(root, images, top, name)
-  const hostname = convertHostname(root, services, (one) => mountsClaim(storage, one))
+  const hostname = convertHostname(root, services, storage)
   const settings: PodSettings = { sysctls: new Map(), groups: new Set() }
   const containers = new Map(
     services.map((one) => {
@@ -183,6 +185,7 @@ function convert(root: Reader): Draft | undefined {
       initContainers: toContainers(orderDependencies(services)),
     }),
     hasExecProbes: root.findings.differences.has('exec'),
+    imageVolumes: storage.imageVolumes,
     imageFlags: [...images.values()].flatMap(({ flag }) => flag ?? []),
   }
 }

@@ -107,7 +107,9 @@ const DIFFERENCES = {
   'hostname-not-strict': (names) =>
     `warning: the hostname of ${names} is not applied, so data under that name, such as RabbitMQ’s, is lost with each pod. Write strict = "0.10" in eigenx.release.toml.`,
   'hostname-unfit': (names) =>
-    `warning: the hostname of ${names} is not applied, so data under that name, such as RabbitMQ’s, can be lost. Use one hostname for all services, of letters, digits and hyphens.`,
+    `warning: the hostname of ${names} is not applied, because a pod has one, of letters, digits and hyphens. Imported data under that name is not found.`,
+  'hostname-lost': (names) =>
+    `warning: the hostname of ${names} is not applied, so data under that name, such as RabbitMQ’s, is lost with each pod. Use one hostname for all services, of letters, digits and hyphens.`,
   'hostname-changed': (name) =>
     `warning: the pod’s host name is no longer ${name}, so a program such as RabbitMQ starts without its data. To undo that, give a service "hostname: ${name}".`,
   domainname: (names) =>
@@ -155,6 +157,7 @@ export const LASTING: readonly Difference[] = [
   'dollar',
   'not-copied',
   'hostname-not-strict',
+  'hostname-lost',
   'placeholder-unset',
   'literal-placeholder',
   'tolerated',

@@ -8,6 +8,7 @@ import { listOf } from './objects.ts'
 export type EarlierPod = {
   /** Of the last conversion. */
   hostname: string | undefined
+  imageVolumes: readonly string[]
   /** What the user has written into pod.yaml. */
   ownHostname: string | undefined
   ownMounts: readonly EarlierMount[]
@@ -31,6 +32,7 @@ export function readEarlierPod(
     hostname,
     ownHostname: written === hostname ? undefined : written,
     ownMounts,
+    imageVolumes: lock?.imageVolumes ?? [],
     settled: [...listOf(pod?.containers), ...listOf(pod?.initContainers)]
       .filter(({ image }) => lock?.images.includes(String(image)) ?? true)
       .map(({ name }) => String(name)),

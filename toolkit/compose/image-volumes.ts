@@ -3,13 +3,12 @@ import { posix } from 'node:path'
 import { MAX_VOLUME_MOUNTS } from '../../helper/config/volume.ts'
 import { isUnmountable } from '../../policy/mount-path.ts'
 import type { ImageConfig } from '../../policy/prepare/container.ts'
-import type { Image } from './images.ts'
 import { anonymousFolder, CLAIM_VOLUME, type Mount } from './mounts.ts'
 import { show } from './reader.ts'
 import type { Service } from './services.ts'
 import { isBelow } from './sources.ts'
 
-export type ReadImage = Image & { config: ImageConfig | undefined }
+export type ReadImage = { config: ImageConfig | undefined }
 
 export type Layout = {
   /** By the service's name. */
@@ -21,48 +20,59 @@ export type Layout = {
 /** These hold no data, and a program expects them to be empty at its start. */
 const TRANSIENT = /^\/(?:tmp$|var\/tmp$|(?:run|var\/run|dev|sys|proc)(?:\/|$)|$)/
 
-/** Adds to `layout` the VOLUMEs that the pod keeps, and reports the others. */
-export function addImageVolumes(images: ReadonlyMap<Service, ReadImage>, layout: Layout): void {
+/**
+ * Adds to `layout` the VOLUMEs that the pod keeps, and reports the others.
+ * @returns The kept ones, as `CONTAINER:PATH`.
+ */
+export function addImageVolumes(images: ReadonlyMap<Service, ReadImage>, layout: Layout): string[] {
   const added = new Map<string, VolumeMount[]>()
-  for (const [service, image] of images) {
-    const { reader, name, role } = service
+  const kept: string[] = []
+  for (const [service, { config }] of images) {
+    const { reader, name, container, role } = service
     const mounts = layout.mounts.get(name) ?? []
-    const volumes = listVolumes(service, image)
-    const own = volumes.map((path) => toMount(service, path, anonymousFolder(service, path)))
-    for (const mount of [...listInherited(service, added), ...own]) {
-      const { target, source } = mount
-      const covers = (one: Mount): boolean =>
-        one.target === target || Boolean(layout.folders.get(one) && isBelow(target, one.target))
-      if (mounts.some(covers)) continue
-      const place = `${reader.service}:${show(target)}`
-      const fits = canMount(service, target, volumes, layout) && hasRoom(service, images, layout)
-      if (wasKept(service, mount) || (fits && isFirstSeen(service, target))) {
-        mounts.push(mount)
-        layout.folders.set(mount, source.folder)
-        added.set(name, [...(added.get(name) ?? []), mount])
-      } else if (role !== 'init' && !listOwnPaths(service).includes(target))
-        reader.differ(fits ? 'image-volume' : 'image-volume-unfit', place)
+    const isCovered = (path: string): boolean =>
+      mounts.some(
+        (one) => one.target === path || (layout.folders.get(one) && isBelow(path, one.target)),
+      )
+    const add = (mount: VolumeMount): void => {
+      mounts.push(mount)
+      layout.folders.set(mount, mount.source.folder)
+      added.set(name, [...(added.get(name) ?? []), mount])
+    }
+    for (const mount of listInherited(service, added)) if (!isCovered(mount.target)) add(mount)
+    const volumes = listVolumes(service, config)
+    for (const path of volumes) {
+      if (isCovered(path)) continue
+      const mount = toMount(service, path)
+      const fits = canMount(service, path, volumes, layout) && hasRoom(service, images, layout)
+      if (wasKept(service, mount) || (fits && isFirstSeen(service, path, mounts))) {
+        placeInnerFolders(service, mount, layout)
+        add(mount)
+        kept.push(`${container}:${path}`)
+      } else if (role !== 'init' && !listOwnPaths(service).includes(path))
+        reader.differ(
+          fits ? 'image-volume' : 'image-volume-unfit',
+          `${reader.service}:${show(path)}`,
+        )
     }
   }
+  return kept.sort()
 }
 
 type VolumeMount = Mount & { source: { kind: 'volume' } }
 
-const toMount = ({ node }: Service, target: string, folder: string): VolumeMount => ({
-  node,
+const toMount = (service: Service, target: string): VolumeMount => ({
+  node: service.node,
   target,
   isReadOnly: false,
-  source: { kind: 'volume', folder },
+  source: { kind: 'volume', folder: anonymousFolder(service, target) },
 })
 
-function listVolumes(service: Service, { config, flag }: ReadImage): string[] {
-  // While an image cannot be read, such as a new tag before its push, its folders stay.
-  const paths =
-    config || flag
-      ? (config?.volumes ?? []).map((path) => posix.resolve('/', path))
-      : listPaths(service, service.reader.project.earlier?.mounts).filter((path) =>
-          wasKept(service, toMount(service, path, anonymousFolder(service, path))),
-        )
+/** A kept VOLUME stays with its service, also while the image is another one, or cannot be read. */
+function listVolumes(service: Service, config: ImageConfig | undefined): string[] {
+  const paths = [...listKeptPaths(service), ...(config?.volumes ?? [])].map((path) =>
+    posix.resolve('/', path),
+  )
   return [...new Set(paths)]
     .filter((path) => !TRANSIENT.test(path))
     .sort()
@@ -82,11 +92,17 @@ function listInherited(
   })
 }
 
-const listPaths = ({ container }: Service, mounts: readonly { id: string }[] = []): string[] =>
-  mounts.flatMap(({ id }) => (id.startsWith(`${container}:`) ? id.slice(container.length + 1) : []))
+const listPaths = ({ container }: Service, ids: readonly string[] = []): string[] =>
+  ids.flatMap((id) => (id.startsWith(`${container}:`) ? id.slice(container.length + 1) : []))
 
 const listOwnPaths = (service: Service): string[] =>
-  listPaths(service, service.reader.project.earlier?.pod?.ownMounts)
+  listPaths(
+    service,
+    service.reader.project.earlier?.pod?.ownMounts.map(({ id }) => id),
+  )
+
+const listKeptPaths = (service: Service): string[] =>
+  listPaths(service, service.reader.project.earlier?.pod?.imageVolumes)
 
 function wasKept({ reader, container }: Service, { target, source }: VolumeMount): boolean {
   const { mounts = [] } = reader.project.earlier ?? {}
@@ -97,22 +113,27 @@ function wasKept({ reader, container }: Service, { target, source }: VolumeMount
 }
 
 /** An existing app gets a folder only for a new service or a newly pushed image, and never over another mount. */
-function isFirstSeen(service: Service, target: string): boolean {
+function isFirstSeen(service: Service, target: string, mounts: readonly Mount[]): boolean {
   const { reader, container, role } = service
   const { isNew, earlier } = reader.project
   if (!reader.enforces('compose-data')) return false
   if (isNew) return true
   // A job that is added for one deployment could not be removed again without --remove-volume.
   if (role === 'init' || earlier?.pod?.settled.includes(container) !== false) return false
-  return [...listPaths(service, earlier.mounts), ...listOwnPaths(service)].every(
-    (path) => !overlap(path, target),
-  )
+  return [
+    ...mounts.map((one) => one.target),
+    ...listPaths(
+      service,
+      earlier.mounts.map(({ id }) => id),
+    ),
+    ...listOwnPaths(service),
+  ].every((path) => !overlap(path, target))
 }
 
 const overlap = (one: string, other: string): boolean =>
   one === other || isBelow(one, other) || isBelow(other, one)
 
-/** The guest mounts nothing inside the volume. Only an unshared data folder can do without its mount. */
+/** The guest mounts nothing inside the volume. Only a data folder can do without its mount. */
 function canMount(
   { name }: Service,
   target: string,
@@ -121,13 +142,41 @@ function canMount(
 ): boolean {
   if (isUnmountable(target) || /\p{Cc}/u.test(target)) return false
   if (volumes.some((path) => isBelow(path, target))) return false
-  return (mounts.get(name) ?? []).every((mount) => {
+  const own = mounts.get(name) ?? []
+  return own.every((mount) => {
     if (isBelow(target, mount.target)) return mount.source.kind === 'memory'
     if (!isBelow(mount.target, target)) return true
-    const own = folders.get(mount)
-    if (own === undefined || mount.isReadOnly) return false
-    return [...folders].every(([one, folder]) => one === mount || !folder || !overlap(folder, own))
+    return !mount.isReadOnly && isMovable(mount, own, folders)
   })
+}
+
+/** Whether the folder is still in its usual place, and only other services share it, as a whole. */
+function isMovable(mount: Mount, own: readonly Mount[], folders: Layout['folders']): boolean {
+  const folder = folders.get(mount)
+  if (!('folder' in mount.source) || folder !== mount.source.folder) return false
+  return [...folders].every(
+    ([one, other]) =>
+      one === mount ||
+      !other ||
+      !overlap(other, folder) ||
+      (other === folder && !own.includes(one)),
+  )
+}
+
+/** A data folder inside a VOLUME is a subfolder of it, also for the other services that mount it. */
+function placeInnerFolders(
+  { name, reader }: Service,
+  outer: VolumeMount,
+  { mounts, folders }: Layout,
+): void {
+  const own = mounts.get(name) ?? []
+  for (const mount of own.filter(({ target }) => isBelow(target, outer.target))) {
+    const folder = folders.get(mount)
+    const hasData = reader.project.earlier?.mounts.some(({ subPath }) => subPath === folder)
+    if (hasData || !isMovable(mount, own, folders)) continue
+    const place = outer.source.folder + mount.target.slice(outer.target.length)
+    for (const [one, other] of folders) if (other === folder) folders.set(one, place)
+  }
 }
 
 /** Your own hosts give the volume to one main container, which may be the HTTPS sidecar. */

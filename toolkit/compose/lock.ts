@@ -65,6 +65,8 @@ const Lock = z.strictObject({
   }),
   /** Those that could be read. */
   images: Names,
+  /** Each VOLUME that is kept although the Compose file mounts nothing there, as `CONTAINER:PATH`. */
+  imageVolumes: Names.optional(),
   sources: z.array(LockedSource),
   /** Every source that has ever been private, and each sealed mount as `CONTAINER:PATH`. */
   sealedFiles: Names,

@@ -20,6 +20,7 @@ export type Storage = {
   /** The number of files, by container. */
   pinned: Map<string, number>
   hasClaim: boolean
+  imageVolumes: string[]
 }
 
 /** Kubernetes takes 1 MiB, and base64 adds a third. */
@@ -43,6 +44,7 @@ export function convertVolumes(
     files: new Map(),
     pinned: new Map(),
     hasClaim: false,
+    imageVolumes: [],
   }
   const ids = services.flatMap((one) =>
     (read.get(one.name) ?? []).map(({ target }) => mountId(one.name, target)),
@@ -52,7 +54,7 @@ export function convertVolumes(
   const folders = new Map<Mount, string | undefined>()
   for (const { name: key, reader } of services)
     for (const mount of read.get(key) ?? []) folders.set(mount, findFolder(reader, mount, all))
-  addImageVolumes(images, { mounts: read, folders })
+  storage.imageVolumes = addImageVolumes(images, { mounts: read, folders })
   for (const service of services) {
     const { reader } = service
     const mounts = read.get(service.name) ?? []

@@ -58,13 +58,14 @@ describe('hostname', () => {
     [{ hostname: 'web' }, { hostname: 'mq', ...BLOG }, 'mq', 'a'],
     [{ hostname: 'web' }, { hostname: 'mq' }, undefined, 'a, b'],
     [{ hostname: 'db', ...DATA }, { hostname: 'mq', ...DATA }, undefined, 'a, b'],
+    [{ hostname: 'cache', ...BLOG }, { hostname: 'mq', ...DATA }, 'mq', 'a'],
     [{ hostname: 'mq.example' }, {}, undefined, 'a'],
     [{ hostname: 'my_mq' }, {}, undefined, 'a'],
     [{ hostname: 'a'.repeat(64) }, {}, undefined, 'a'],
   ])('of %j and %j is %s', (a, b, hostname, warned) => {
     const { pod, said } = fresh({ a, b })
     expect(pod.hostname).toBe(hostname)
-    expect(/^warning: the hostname of (.*) is not/m.exec(said)?.[1]).toBe(warned)
+    expect(/^warning: the hostname of (.*) is not applied/m.exec(said)?.[1]).toBe(warned)
   })
 
   test('needs strict 0.10, as each import says', async () => {
@@ -86,6 +87,12 @@ describe('hostname', () => {
     await app.change({ db, mq })
     expect(app.hostname()).toBe('mq')
     expect(await app.change({ db, mq: DATA })).toContain('no longer mq')
+  })
+
+  test('is missed in each import while a service with a volume has none', () => {
+    expect(JSON.stringify(fresh({ mq: { hostname: 'mq.example', ...DATA } }).lasting)).toContain(
+      'hostname',
+    )
   })
 
   test('of pod.yaml is never replaced', async () => {
@@ -112,8 +119,8 @@ describe('an image’s VOLUME', () => {
     [
       'around a shared volume',
       { app: { ...BLOG, volumes: ['data:/www/a'] }, b: DATA },
-      ['data'],
-      true,
+      [KEPT],
+      false,
     ],
     [
       'around a file',
@@ -140,7 +147,7 @@ describe('an image’s VOLUME', () => {
     expect(/^warning: .*VOLUME app:\/www\b/m.test(said)).toBe(isWarned)
   })
 
-  test('stays through imports, an unreadable tag and the loss of the lock file', async () => {
+  test('stays through imports, other images and the loss of the lock file', async () => {
     const app = await existing({ app: BLOG }, '0.10', new Set(['2']))
     const manifest = app.text('pod.yaml')
     await app.run(IMPORT)
@@ -148,8 +155,31 @@ describe('an image’s VOLUME', () => {
     delete app.files[LOCK]
     await app.run(INIT)
     expect(app.text('pod.yaml')).toBe(manifest)
-    await app.change({ app: { image: 'blog:2' } })
-    expect(app.pod().app?.['/www']).toBe(`volume ${KEPT}`)
+    for (const image of ['blog:2', 'plain:1']) {
+      await app.change({ app: { image } })
+      expect(app.pod().app?.['/www']).toBe(`volume ${KEPT}`)
+    }
+  })
+
+  test('is shared with later services, as is a named volume inside it', async () => {
+    const blog = { ...BLOG, volumes: ['data:/www/a'] }
+    const app = await existing({ app: blog, old: {} })
+    const depends_on = { job: { condition: 'service_completed_successfully' } }
+    const heir = { volumes_from: ['app'] }
+    await app.change({ shell: { ...DATA, depends_on }, app: blog, old: heir, job: heir })
+    const whole = { '/www': `volume ${KEPT}` }
+    expect(app.pod()).toMatchObject({
+      app: whole,
+      old: whole,
+      job: whole,
+      shell: { '/named': `volume ${KEPT}/a` },
+    })
+  })
+
+  test('takes in no volume that has data', async () => {
+    const app = await existing({ app: BLOG, other: DATA })
+    const change = app.change({ app: { ...BLOG, volumes: ['data:/www/a'] }, other: DATA })
+    await expect(change).rejects.toThrow('lies inside the volume')
   })
 
   test('is kept once its image is pushed, and for a new service', async () => {
