@@ -44,7 +44,8 @@ it('the key of an operator without a share expires, even if it is renumbered at 
 })
 
 it('a stored key with an impossible number gets one that peers can parse', async () => {
-  const { cache } = await begin()
+  const { world, cache } = await begin()
+  world.clock += 10_000
   cache.keys = await rotateEncryptionKey(cache.runtime.deps, cache.keys, Number.MAX_SAFE_INTEGER)
   const { record, recordBytes } = cache.keys
   expect(() => parseEncryptionKey(recordBytes)).toThrow()
