@@ -3,7 +3,8 @@
 /** Bounds the work for hostile input. Beyond this size, unchanged items can count as removed and added. */
 const MAX_CELLS = 1_000_000
 
-export type Edit<T> = readonly [sign: '-' | '+', item: T]
+/** An unchanged item has the sign `=`, and is that of the later list. */
+export type Edit<T> = readonly [sign: '-' | '+' | '=', item: T]
 
 /** Items with equal keys are equal. An item that has moved is removed and added. */
 export function diff<T>(
@@ -23,6 +24,8 @@ export function diff<T>(
     const [oldEnd, nextEnd] = [old[row]?.[0] ?? before.length, next[column]?.[0] ?? after.length]
     for (const item of before.slice(oldAt, oldEnd)) edits.push(['-', item])
     for (const item of after.slice(nextAt, nextEnd)) edits.push(['+', item])
+    const kept = after[nextEnd]
+    if (kept !== undefined) edits.push(['=', kept])
     oldAt = oldEnd + 1
     nextAt = nextEnd + 1
   }

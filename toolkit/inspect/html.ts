@@ -10,6 +10,7 @@ import { formatTime } from '../chain/status.ts'
 import { shorten } from '../terminal.ts'
 import { STYLE } from './html-style.ts'
 import {
+  CHANGES_CAVEAT,
   CHANGES_TITLE,
   count,
   type Detail,
@@ -130,7 +131,7 @@ function reviews({ reviews = [], isStrict }: Report): Html | '' {
     const whole = table(withFirstRelease(review))
     const isFolded = changes !== undefined || (isAccepted && !isAllAccepted)
     const settings = isFolded
-      ? changes && table(changes)
+      ? changes && html`${table(changes)}<p><small>${CHANGES_CAVEAT}</small></p>`
       : html`<p><small>${nameReleases(review)}</small></p>${whole}`
     const acceptance = html`${isAccepted ? 'Accepted with' : 'Once you have read it, pass'} <code>--accept ${hash}</code>`
     return html`<section class="card padded review ${isAccepted ? 'passed' : 'unknown'}">

@@ -140,12 +140,15 @@ export async function evaluateApp(
   const hasCodeReview = ({ id }: Assessed): boolean => source.reviewed.has(id)
   const hasReview = (one: Assessed): boolean =>
     hasCodeReview(one) || one.reviews.identity.length > 0
+  const hasSourceReview =
+    source.unattested.length > 0 ||
+    (!input.strict && holders.some(({ reviews }) => reviews.code.length > 0))
   return {
     rows: [
       operatorsRow(set),
       controlRow(app, input.minDelay),
       markAccepted(due(releaseRow(app)), runningOf(app).some(hasReview)),
-      markAccepted(source.row, source.unattested.length > 0),
+      markAccepted(source.row, hasSourceReview),
       markAccepted(
         due(historyRow(app, set, generations)),
         findHolders(app.releases, generations).some(hasCodeReview),
@@ -164,7 +167,7 @@ export async function evaluateApp(
     unattested: source.unattested,
     trustedClouds: listTrustedClouds(holders, set.methods ?? []),
     secretAddresses: [...new Set(containers.flatMap(listSecretAddresses))],
-    hasVolume: hasVolume(holders),
+    hasVolume: hasVolume(facts, holders),
     isOwnerRegistrar: [app.owner, ...(app.admins ?? [])].some(
       (account) => account.toLowerCase() === set.registrar?.toLowerCase(),
     ),

@@ -47,12 +47,15 @@ export function allHoldersOf(app: AppFacts, generations: readonly number[]): Ass
   return app.releases.filter((one) => held.includes(one) || ahead.includes(one))
 }
 
-/** @returns `null` if none is known to have a volume, but not every eigenx.toml can be read. */
-export function hasVolume(releases: readonly Assessed[]): boolean | null {
+/** @returns `null` if none is known to have a volume, but a release or its eigenx.toml cannot be read. */
+export function hasVolume(
+  { completeness }: AppFacts,
+  releases: readonly Assessed[],
+): boolean | null {
   if (releases.some(({ workloads }) => workloads.some(({ config }) => config?.volume))) return true
   const isKnown = ({ pins, workloads }: Assessed): boolean =>
     pins.length > 0 && workloads.filter(({ config }) => config).length === pins.length
-  return releases.every(isKnown) ? false : null
+  return completeness !== 'gaps' && releases.length > 0 && releases.every(isKnown) ? false : null
 }
 
 /** The worst verdict, with one sentence for each of the first releases that share it. */

@@ -146,7 +146,7 @@ export type Findings = Subject & {
   trustedClouds?: readonly string[]
   /** Sealed variables that are named like addresses, and placeholders in or beside a host. */
   secretAddresses?: readonly string[]
-  /** Whether a holder has a persistent volume; `null` if the holders do not disclose that. */
+  /** Whether a holder has a persistent volume; `null` or absent if that is not known. */
   hasVolume?: boolean | null
   /** The app's owner, or one of its admins, also admits and removes the operators. */
   isOwnerRegistrar?: boolean
@@ -164,10 +164,10 @@ export type Report = Findings & {
 }
 
 /** What the verdict does not cover. */
-export function listLimits({ url, hasVolume = false }: Findings): string[] {
+export function listLimits({ url, hasVolume }: Findings): string[] {
   const volume = [
     `${hasVolume ? 'The app’s volume' : 'A volume, if the app has one'}. A host that can make the app store its bytes can read and replace the volume’s files, including a database’s. On a public app, the host always can.`,
-    'Whether stored data is current. The host can roll a volume back, or clone it.',
+    'Whether stored data is current. The host can roll back any part of a volume, clone it, or swap the disks of replicas.',
   ]
   return [
     'Whether the code is benign: read the commits that built it.',
@@ -269,6 +269,7 @@ export function describeEarlierImages({
   return length === 0 ? '' : ` (${length} only in earlier releases)`
 }
 
+export const CHANGES_CAVEAT = 'A change can give an accepted setting or file a new effect.'
 export const CHANGES_TITLE = 'Changed since the review that you accepted'
 
 /** A review of changing settings begins with those of its first release. */

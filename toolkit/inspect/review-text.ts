@@ -6,6 +6,9 @@ import { type Detail, uniqueLines, withoutLines } from '../assessment/verdict.ts
 import { diff } from './diff.ts'
 import type { Step } from './history.ts'
 
+/** As in `diff -u`: what a line of a file does depends on the lines around it. */
+const CONTEXT_LINES = 3
+
 /** The distinct settings that a release admits. With several, the host chooses among them. */
 export type Choices = readonly (readonly Section[])[]
 
@@ -64,7 +67,15 @@ function haveSameHeadings(before: readonly Section[], after: readonly Section[])
 
 function compareSections(before: Section | undefined, after: Section | undefined): Detail[] {
   const [old = [], next = []] = [before, after].map((one) => one && show(one).slice(1))
-  const lines = diff(old, next, keyOf).map(([sign, line]): Detail => [sign, line.join(': ')])
+  const edits = diff(old, next, keyOf)
+  const isNearChangedContent = (at: number): boolean =>
+    edits
+      .slice(Math.max(0, at - CONTEXT_LINES), at + CONTEXT_LINES + 1)
+      .some(([sign, [label]]) => sign !== '=' && label === 'content')
+  const lines = edits.flatMap(([sign, line], at): Detail[] => {
+    if (sign !== '=') return [[sign, line.join(': ')]]
+    return line[0] === 'content' && isNearChangedContent(at) ? [['', line.join(': ')]] : []
+  })
   const heading = (after ?? before)?.heading
   return heading && lines.length > 0 ? [heading, ...lines] : []
 }

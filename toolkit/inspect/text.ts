@@ -4,6 +4,7 @@ import { uniqueLines } from '../assessment/verdict.ts'
 import { formatTime } from '../chain/status.ts'
 import type { Paint } from '../terminal.ts'
 import {
+  CHANGES_CAVEAT,
   CHANGES_TITLE,
   type Detail,
   describeRoots,
@@ -117,6 +118,7 @@ function formatReview(
   return [
     ...(isBrief && changes ? [] : part(title, withFirstRelease(review))),
     ...(changes ? part(`${CHANGES_TITLE}.`, changes) : []),
+    ...(changes && isBrief ? [`  ${CHANGES_CAVEAT} --verbose shows the whole review.`] : []),
     ...(isAccepted || (isBrief && !isStrict) ? [] : [`  Once you have read it: --accept ${hash}`]),
   ]
 }

@@ -10,10 +10,11 @@ function expectComplete(...lists: number[][]) {
     return list.filter((item) => !listed.has(item))
   }
   expect(without(before, '-')).toEqual(without(after, '+'))
-  return edits.map(([sign, { key }]) => sign + key)
+  expect(edits.flatMap(([sign, item]) => (sign === '-' ? [] : item))).toEqual(after)
+  return edits.flatMap(([sign, { key }]) => (sign === '=' ? [] : sign + key))
 }
 
-test('what a diff leaves out is equal in both lists, and in the same order', () => {
+test('what a diff calls unchanged is equal in both lists, and in the same order', () => {
   const list = fc.array(fc.nat(5), { maxLength: 12 })
   fc.assert(fc.property(list, list, (before, after) => void expectComplete(before, after)))
 })

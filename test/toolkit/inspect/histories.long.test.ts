@@ -98,7 +98,8 @@ function replay(lines: readonly Detail[]): string[][] {
       states.push(settings)
     } else if (label === 'container' || label === 'pod') heading = value
     else if (label === '-') expect(settings.delete(`${heading}/${value}`)).toBe(true)
-    else settings.add(`${heading}/${label === '+' ? value : `${label}: ${value}`}`)
+    else if (label !== '')
+      settings.add(`${heading}/${label === '+' ? value : `${label}: ${value}`}`)
   }
   // Every kind has this image, also the kind that has no review.
   return states.map((state) => [...state].filter((line) => !line.startsWith('c0/image')).sort())

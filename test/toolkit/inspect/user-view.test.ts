@@ -3,12 +3,13 @@ import { describe, expect, test } from 'vitest'
 import { PIN_KEYS } from '../../../policy/judge/release.ts'
 import { DISCLOSURE } from '../../../toolkit/chain/release-info.ts'
 import { renderReport } from '../../../toolkit/inspect/html.ts'
+import { hasVolume } from '../../../toolkit/inspect/releases.ts'
 import { describeUnmatched, listLimits, type Report } from '../../../toolkit/inspect/report.ts'
 import { describeChange } from '../../../toolkit/inspect/review-text.ts'
 import { formatReport } from '../../../toolkit/inspect/text.ts'
 import { inspect, postgresOf, releaseOf, variables } from './apps.ts'
 import { editPolicy, keeping, withRuleSet } from './edit.ts'
-import type { Env } from './kit.ts'
+import { appOf, type Env } from './kit.ts'
 
 const strict = true
 const textOf = (report: Report, isBrief = true): string =>
@@ -84,16 +85,17 @@ describe('with an earlier hash', () => {
     expect(textOf(report)).toMatch(/lets the host choose.*LEVEL=debug/s)
   })
 
-  test('a line that is inserted into a pinned file is one change', () => {
+  test('a line that is inserted into a pinned file is one change, with three lines around it', () => {
     const fileOf = (...texts: string[]) => {
       const lines = texts.map((text, at) => ['content', `/a:${at + 1}: ${text}`] as const)
       return [[{ heading: ['container', 'app'] as const, image: [], lines, repeats: [] }]]
     }
     const release = { id: 1n }
     const step = { release, cause: release } as never
-    expect(
-      describeChange(step, fileOf('a', 'b', 'c'), fileOf('a', 'c', 'b', 'c')).slice(2),
-    ).toEqual([['+', 'content: /a:2: c']])
+    const lines = describeChange(step, fileOf(...'abcdefgh'), fileOf(...'abcdaefgh')).slice(2)
+    expect(lines).toEqual(
+      [...'bcdaefg'].map((text, at) => [at === 3 ? '+' : '', `content: /a:${at + 2}: ${text}`]),
+    )
   })
 })
 
@@ -103,6 +105,11 @@ describe.each([true, false])('with strict = %s', (strict) => {
   test.each<[string[], Env[], { pending?: Env }]>([
     [[], [PLAIN], {}],
     [['Release', 'History'], [other], {}],
+    [
+      ['Release', ...(strict ? [] : ['Source']), 'History'],
+      [releaseOf([{ livenessProbe: { exec: { command: ['/ping'] } } }])],
+      {},
+    ],
     [['Pending'], [PLAIN], { pending: other }],
     [strict ? ['Release', 'Source', 'History'] : ['Source'], [WITH_DB], {}],
   ])('the rows %j needed a review, and then say "accepted"', async (names, history, more) => {
@@ -132,6 +139,12 @@ describe('the limit of a volume', () => {
       expect(form.split('This does not cover')[1]).toContain(
         `${subject}. A host that can make the app store its bytes can read and replace the volume’s files, including a database’s.`,
       )
+  })
+
+  test('cannot be excluded if releases are missing', () => {
+    const app = appOf([PLAIN])
+    expect(hasVolume({ ...app, completeness: 'gaps' }, app.releases)).toBeNull()
+    expect(hasVolume(app, [])).toBeNull()
   })
 
   test('is not listed for an app without a volume', async () => {
