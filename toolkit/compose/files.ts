@@ -218,7 +218,7 @@ export function readLocalFolder(
     const file = readLocalFile(reader, node, {
       ...locate(relative),
       written: `${written.replace(/\/$/, '')}/${show(relative)}`,
-      folder: written,
+      mountedFolder: written,
       target: posix.join(target, relative),
     })
     return file ? { ...file, path: relative } : []

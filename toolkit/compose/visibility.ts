@@ -14,7 +14,7 @@ export type LocalFile = Location & {
   /** The path in the container. */
   target: string
   /** The mounted folder that has the file, as `written`. */
-  folder?: string
+  mountedFolder?: string
   /** Of a file that the service gets through `secrets`. */
   secretName?: string | undefined
 }

@@ -41,6 +41,7 @@ describe('at a terminal', () => {
       'conf/tls.key': `${VALUE}-key`,
     })
     const said = await app.answer(INIT, '', 'yes', ' Public ', '')
+    expect(said).toContain('app mounts ./users\n')
     expect(said).toMatch(/new files:\n {2}\.\/conf\/a\.ini\n {2}\.\/conf\/d\/run \(a program/)
     app.edit('conf/a.ini', '1', '2')
     app.edit('users', 'app', 'other')

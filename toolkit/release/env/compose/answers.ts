@@ -60,13 +60,13 @@ export async function answerNewFiles(
 async function askUser(io: Io, { files, room }: Unanswered): Promise<Map<string, Answer>> {
   const mounts = new Map<string, NewFile[]>()
   for (const file of files) {
-    const key = `${file.service} ${file.line} ${file.folder ?? file.path}`
+    const key = `${file.service} ${file.line} ${file.mountedFolder ?? file.path}`
     mounts.set(key, [...(mounts.get(key) ?? []), file])
   }
   const answers = new Map<string, Answer>()
   io.err(EXPLANATION)
   for (const mounted of mounts.values()) {
-    const { service, folder } = mounted[0] ?? {}
+    const { service, mountedFolder: folder } = mounted[0] ?? {}
     const lines = mounted.map((file) => describeFile(file, room))
     const title = folder ? `the folder ${folder}, with these new files:\n  ` : ''
     io.err(printableLines(`\n${service} mounts ${title}${lines.join('\n  ')}`))
