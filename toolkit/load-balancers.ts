@@ -28,11 +28,13 @@ type Published = {
   isPublic: boolean
 }
 
+export const nameUdpService = (name: string): string =>
+  name.slice(0, MAX_SERVICE_NAME - UDP_SUFFIX.length) + UDP_SUFFIX
+
 /** One Service for each protocol, because the default controller of EKS refuses a Service with both. */
 export function makeLoadBalancers(published: Published): Fields[] {
   const { name, namespace, selector, pod, isPublic } = published
   const scheme = isPublic ? { [AWS_SCHEME]: PUBLIC_SCHEME } : undefined
-  const udpName = name.slice(0, MAX_SERVICE_NAME - UDP_SUFFIX.length) + UDP_SUFFIX
   return ['TCP', 'UDP'].flatMap((protocol) => {
     const ports = published.ports.filter((one) => (one.protocol ?? 'TCP') === protocol)
     if (ports.length === 0) return []
@@ -41,7 +43,7 @@ export function makeLoadBalancers(published: Published): Fields[] {
       apiVersion: 'v1',
       kind: 'Service',
       metadata: {
-        name: isUdp ? udpName : name,
+        name: isUdp ? nameUdpService(name) : name,
         namespace,
         annotations: isUdp ? { ...scheme, ...AWS_NLB } : scheme,
       },

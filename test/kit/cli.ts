@@ -22,6 +22,7 @@ export async function runCli(
     readOnly?: boolean
     noRegistry?: boolean
     isTerminal?: boolean
+    columns?: number
   } = {},
 ): Promise<CliResult> {
   const result: Omit<CliResult, 'code'> = { out: [], err: [], files: new Map() }
@@ -66,6 +67,7 @@ export async function runCli(
     },
     color: false,
     isTerminal: world.isTerminal === true,
+    columns: world.columns,
     now: () => world.now ?? new Date('2026-06-01T00:00:00Z'),
     interrupted: () => new Promise(() => {}),
   }

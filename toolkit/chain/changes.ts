@@ -57,7 +57,10 @@ type Difference = Pick<Change, 'action'> & {
 }
 
 /** The flags that the changes require and the command lacks. */
-export function missingFlags(changes: readonly Change[], approvals: Approvals): string[] {
+export function missingFlags(
+  changes: readonly Pick<Change, 'requires'>[],
+  approvals: Approvals,
+): string[] {
   const given = [
     ...(approvals.removeSecret ?? []).map((name) => `--remove-secret ${name}`),
     ...(approvals.trust ?? []).flatMap(splitRecipients).map((recipient) => `--trust ${recipient}`),

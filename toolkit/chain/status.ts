@@ -23,7 +23,7 @@ import { shortenDigest } from '../oci/placeholder.ts'
 import type { AppChain } from './app-chain.ts'
 
 export const AWAITS_FINALITY =
-  'It counts once its block is final, on Ethereum after about 15 minutes.'
+  'Operators wait until the block is final: about 15 minutes on Ethereum.'
 
 export type AppRef = Pick<AppChain, 'reader' | 'appController' | 'app'>
 

@@ -9,6 +9,7 @@ import { isSimulatorState } from '../release/folder/neighbours.ts'
 import { SIMULATED_CLASS } from '../release/prepare/volume.ts'
 import { SECRETS_KEY } from '../secrets/keys.ts'
 import { defaultState } from '../sim/default-state.ts'
+import { shorten, shortenPath } from '../terminal.ts'
 
 const HOME = dirname(SECRETS_KEY)
 
@@ -54,9 +55,16 @@ async function findSimulatorState(
 }
 
 /** @returns `undefined` if no key will sign, or if the key is unusable, which the step that needs it reports. */
-export async function describeSigner(options: Options): Promise<string | undefined> {
+export async function describeSigner(
+  options: Options,
+  isBrief = false,
+): Promise<string | undefined> {
   if (options.dryRun || options.from !== undefined) return undefined
   const found = await readSender(options).catch(() => undefined)
   const source = options.web3signer === undefined ? (options.keyFile ?? KEY_VARIABLE) : 'Web3Signer'
-  return found && printable(`account ${found.sender} (${source})`)
+  if (found === undefined) return undefined
+  const [account, place] = isBrief
+    ? [shorten(found.sender, 8), shortenPath(source)]
+    : [found.sender, source]
+  return printable(`account ${account} (${place})`)
 }

@@ -11,17 +11,17 @@ import {
   FOLDER,
   readAppConfig,
 } from '../release/deploy/deploy.ts'
-import { describeBriefPlan } from '../release/publish/first-plan.ts'
-import { describeMissingFlags, describePlan, jsonNameOf } from '../release/publish/outcome-text.ts'
+import { describeMissingFlags, jsonNameOf } from '../release/publish/outcome-text.ts'
 import { openKubectl } from '../release/rollout/kubectl.ts'
 import { fold } from '../release/rollout/quote.ts'
 import { describeWallet } from '../release/rollout/wallet.ts'
+import { readSettings, settingsPath } from '../settings/settings.ts'
 import { findSimulator } from '../sim/deploy-target.ts'
 import { readDefaultProviders } from './default-providers.ts'
 import { describeSigner, findDefaultSigner } from './default-signer.ts'
 import { adviseFindings, rethrowWithSettings } from './deploy-advice.ts'
+import { createPlanPrinter } from './deploy-plan.ts'
 import { openStandingWarnings } from './standing-warnings.ts'
-import { createPaint, describeFindings, needsAttention } from './terminal.ts'
 
 type Flags = DeployOptions & { context?: string; state?: string; json: boolean; verbose?: boolean }
 
@@ -40,49 +40,37 @@ const SENTENCES: Readonly<Partial<Record<Deployment['status'], string>>> = {
   'not-ready': 'The release is on chain, but its pods are not ready.',
 }
 
-export async function runDeploy(io: Io, flags: Flags): Promise<ExitCode> {
-  const config = await readAppConfig(io)
+export async function runDeploy(given: Io, flags: Flags): Promise<ExitCode> {
   // A dry run is made for its whole plan.
-  const isBrief = io.isTerminal === true && !flags.verbose && !flags.dryRun
+  const isBrief = given.isTerminal === true && !flags.verbose && !flags.dryRun
+  const io = { ...given, isBrief }
+  const config = await readAppConfig(io)
   const simulator =
-    flags.context === undefined
-      ? await findSimulator(io, config, FOLDER, { ...flags, isBrief })
-      : undefined
+    flags.context === undefined ? await findSimulator(io, config, FOLDER, flags) : undefined
   const standing = isBrief ? await openStandingWarnings(io, config.appId) : undefined
+  const settings = await readSettings(io, settingsPath(undefined))
+  const { flush, ...printers } = createPlanPrinter(io, flags, settings, standing)
   const options: DeployOptions = {
     ...flags,
     ...(await findDefaultSigner(io, flags, config.operators.masterPublicKey)),
     isBrief,
     defaultProviders: simulator?.rpcUrls ?? (await readDefaultProviders(io)),
-    onPlan: (changes) =>
-      (flags.dryRun && !flags.json ? io.out : io.err)(
-        (isBrief ? describeBriefPlan : describePlan)(changes, flags),
-      ),
-    onFindings: (findings) => {
-      const shown = flags.verbose ? findings : findings.filter(needsAttention)
-      // The plan lists the open ports whenever they change.
-      const news = shown.filter(({ code }) => !isBrief || code !== 'OPEN_PORTS')
-      const paint = createPaint(io.color)
-      const lines =
-        standing?.describe(news, paint, adviseFindings) ??
-        describeFindings(adviseFindings(news), paint)
-      for (const line of lines) io.err(line)
-    },
+    ...printers,
   }
   const target =
     simulator?.target ??
     (await openCluster(io, await openKubectl(flags.context, showKubectl(io)), FOLDER, options))
   const { name } = target
-  const signer = await describeSigner(options)
+  const signer = await describeSigner(options, isBrief)
   io.err(
     printable(
       `Deploying to the ${name.kind === 'simulator' ? name.kind : `kubectl context ${name.context}`}${signer ? `, with the ${signer}` : ''}.`,
     ),
   )
 
-  const result = await deploy(io, config, target, options).catch(rethrowWithSettings)
+  const result = await deploy(io, config, target, options).catch(rethrowWithSettings).finally(flush)
   const { status, findings, reasons, wallet, publication } = result
-  if (status !== 'refused') await standing?.save()
+  if (status !== 'refused') await standing?.save(findings)
   const { changes = [], missingFlags = [], batch, view } = publication ?? {}
   const app = config.appId.toLowerCase()
   const release = (
@@ -95,7 +83,7 @@ export async function runDeploy(io: Io, flags: Flags): Promise<ExitCode> {
   const say = isSuccess && !flags.json ? io.out : io.err
   const done = `Release ${release} of app ${app} is ${status === 'deployed' ? 'deployed, and its pod has its key' : status}.`
   // A failure ends with its reason.
-  if (!isSuccess && wallet?.kind === 'verified') say(describeWallet(wallet))
+  if (!isSuccess && wallet?.kind === 'verified') say(describeWallet(wallet, isBrief))
   say(
     publication?.status === 'refused'
       ? `No file was changed. ${describeMissingFlags(publication)}`
@@ -103,7 +91,7 @@ export async function runDeploy(io: Io, flags: Flags): Promise<ExitCode> {
   )
   for (const reason of lock ? [describeTimelock(lock)] : reasons)
     say(fold(printableLines(reason.replace(/^/gm, '  ')), process.stderr.columns))
-  if (isSuccess && wallet !== undefined) say(describeWallet(wallet))
+  if (isSuccess && wallet !== undefined) say(describeWallet(wallet, isBrief))
   if (flags.envFile === undefined && findings.some(({ code }) => code === 'SEALED_VALUE_UNKNOWN'))
     io.err('To seal the secrets of a .env file, pass --env-file .env')
   const json = {

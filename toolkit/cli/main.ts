@@ -54,6 +54,8 @@ const io: Io = {
   git: async (args) => (await import('./git.ts')).runGit(args),
   color: process.stdout.isTTY === true && !noColor,
   isTerminal: process.stdout.isTTY === true,
+  // A pseudo-terminal without a size reports 0.
+  columns: process.stderr.columns || undefined,
   ...(isatty(0) && isatty(1) && { ask }),
   now: () => new Date(),
   interrupted: () =>

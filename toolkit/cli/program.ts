@@ -36,7 +36,7 @@ export async function run(argv: readonly string[], io: Io): Promise<ExitCode> {
     exitCode = code
   }
   try {
-    const program = createProgram(io, keepCode)
+    const program = createProgram({ ...io, told: new Set() }, keepCode)
     if (argv.length === 0 || argv.includes('-h')) shortenHelp(program)
     await program.parseAsync([...argv], { from: 'user' })
     return exitCode

@@ -11,18 +11,16 @@ import { utf8ToBytes } from '../../sdk/bytes.ts'
 import { fingerprint } from '../chain/release-info.ts'
 import { type Io, makeOutputFolder, readIfThere, UsageError, writeOutput } from '../io.ts'
 import { SECRETS_KEY } from '../secrets/keys.ts'
-import { describeFindings, type Paint } from '../terminal.ts'
+import { needsAttention } from '../terminal.ts'
 
 const FOLDER = join(dirname(SECRETS_KEY), 'warnings')
 const FILE = { field: 'a list of shown warnings', maxBytes: 1024 * 1024 }
 
-type Reword = (findings: readonly Finding[]) => readonly Finding[]
-
-type StandingWarnings = {
-  /** New findings and refusals in full, then one line for the others. @param reword - For the full form. */
-  describe: (findings: readonly Finding[], paint: Paint, reword?: Reword) => string[]
+export type StandingWarnings = {
+  /** Never true of a refusal. */
+  has: (finding: Finding) => boolean
   /** Replaces the list, so that a warning that ends and returns is new again. */
-  save: () => Promise<void>
+  save: (findings: readonly Finding[]) => Promise<void>
 }
 
 const idOf = ({ code, path, message }: Finding): string => fingerprint(`${code} ${path} ${message}`)
@@ -42,20 +40,13 @@ export async function openStandingWarnings(io: Io, appId: string): Promise<Stand
   const path = join(FOLDER, fingerprint(appId.toLowerCase()))
   const stored = (await readIfThere(io, path, FILE).catch(ignoreFileError)) ?? ''
   const seen = new Set(stored.split('\n'))
-  const isStanding = (one: Finding): boolean => one.severity !== 'refuse' && seen.has(idOf(one))
-  let shown = stored
   return {
-    describe(findings, paint, reword = (same) => same) {
-      shown = findings.map((one) => `${idOf(one)}\n`).join('')
-      const codes = [...new Set(findings.filter(isStanding).map(({ code }) => code))]
-      const summary = `Still applies: ${codes.join(', ')}. --verbose shows the details.`
-      const news = reword(findings.filter((one) => !isStanding(one)))
-      return [
-        ...describeFindings(news, paint),
-        ...(codes.length > 0 ? [paint('dim', summary)] : []),
-      ]
-    },
-    async save() {
+    has: (one) => one.severity !== 'refuse' && seen.has(idOf(one)),
+    async save(findings) {
+      const shown = findings
+        .filter(needsAttention)
+        .map((one) => `${idOf(one)}\n`)
+        .join('')
       if (shown === stored) return
       await makeOutputFolder(io, FOLDER)
         .then(() => writeOutput(io, path, shown))

@@ -38,7 +38,10 @@ export function readingOf({ project, findings, dotenv, secrets }: Reader): Readi
     dataFolders: [...findings.dataFolders],
     missing: [...findings.missing],
     wanted,
-    skipped: [...dotenv.keys()].filter((name) => !secrets.named.has(variableOrigin(name))),
+    // An empty line such as MNEMONIC= has nothing that the user could miss.
+    skipped: [...dotenv.keys()].filter(
+      (name) => dotenv.get(name) !== '' && !secrets.named.has(variableOrigin(name)),
+    ),
   }
 }
 

@@ -48,7 +48,7 @@ export function parseEnvFile(
     if (name !== '' && !known.has(name)) {
       const rating = rateAssignment(name, start, lines, index)
       if (rating === 'unknown') throw refusal(MAYBE_KEY)
-      if (rating === 'unsure') warn(`warning: ${place}: ${MAYBE_KEY}`)
+      if (rating === 'unsure') warn(`${place}: ${MAYBE_KEY}`)
     }
     if (/[.-]/.test(name))
       throw refusal(
@@ -64,15 +64,14 @@ export function parseEnvFile(
     const { value, ...others } = dotenv.parse(`value=${written}`)
     if (value === undefined || Object.keys(others).length > 0) throw refusal('expected NAME=value')
     if (!isQuoted && /^(?:[^#]*[^\s#])?#/.test(line.slice(line.indexOf('=') + 1)))
-      warn(`warning: ${place}: # starts a comment; quote the value of ${name} if it contains #`)
+      warn(`${place}: # starts a comment; quote the value of ${name} if it contains #`)
     if (!start.startsWith("'") && REFERENCE.test(value))
-      warn(`warning: ${place}: variables in the value of ${name} are not expanded`)
+      warn(`${place}: variables in the value of ${name} are not expanded`)
     if (hasAmbiguousEscape(written, value))
       warn(
-        `warning: ${place}: a backslash stays in the value of ${name}, where Python, Go or a shell may read an escape; write the value in single quotes without escapes, or use "secrets set ${name}"`,
+        `${place}: a backslash stays in the value of ${name}, where Python, Go or a shell may read an escape; write the value in single quotes without escapes, or use "secrets set ${name}"`,
       )
-    if ((values.get(name) ?? value) !== value)
-      warn(`warning: ${place}: ${name} overrides an earlier line`)
+    if ((values.get(name) ?? value) !== value) warn(`${place}: ${name} overrides an earlier line`)
     values.set(name, value)
   }
   return Object.fromEntries(values)

@@ -21,6 +21,8 @@ import {
 import { readJsonDocument } from '../../sdk/node/documents.ts'
 import { createKeyPair } from '../../sdk/node/key-pair.ts'
 import { type Io, makeOutputFolder, readIfThere, UsageError, writeOutput } from '../io.ts'
+import { result, tellUser } from '../notices.ts'
+import { shortenPath } from '../terminal.ts'
 import type { Signer } from './signature.ts'
 
 export const SECRETS_KEY = join(homedir(), '.config/eigenx-tee/secrets-key.json')
@@ -73,7 +75,10 @@ export async function ensureDeveloperKey(io: Io, path?: string): Promise<Develop
     if (created !== undefined) return created
     const text = `${JSON.stringify(newVaultKey())}\n`
     await writeOutput(io, file, text)
-    io.err(`made ${file}: back it up, you need it to change your secrets`)
+    tellUser(
+      io,
+      result(`Made ${shortenPath(file)}: back it up, you need it to change your secrets.`),
+    )
     return parseDeveloperKey(text, file)
   })
 }

@@ -3,6 +3,7 @@ import { finding, makeFinding, quote } from '../../policy/findings.ts'
 import type { Finding } from '../../policy/types.ts'
 import { isX25519Recipient, splitRecipients } from '../../sdk/node/age-recipient.ts'
 import { type Io, rewriteText } from '../io.ts'
+import { result, tellUser, warning } from '../notices.ts'
 import { parseReleaseSettings, readSettingsText, settingsPath } from '../settings/settings.ts'
 import { setTomlValue } from '../toml-edit.ts'
 import type { StoredSecrets } from './store.ts'
@@ -68,10 +69,13 @@ export async function followTeam(
     const edited = setTomlValue(text, ['prepare', 'logs_to'], kept.length > 0 ? kept : [TEAM])
     if (edited !== undefined) await rewriteText(io, path, edited)
     if (isListed)
-      io.err(
+      tellUser(
+        io,
         edited === undefined
-          ? `warning: ${path} cannot be edited in place. Delete the key from logs_to yourself.`
-          : `Removed the key from logs_to in ${path}.${kept.length > 0 ? '' : ' The logs now go to the remaining recipients of the secrets.'}`,
+          ? warning(`${path} cannot be edited in place. Delete the key from logs_to yourself.`)
+          : result(
+              `Removed the key from logs_to in ${path}.${kept.length > 0 ? '' : ' The logs now go to the remaining recipients of the secrets.'}`,
+            ),
       )
   }
   if (isListed || (hasTeam && removed !== undefined))

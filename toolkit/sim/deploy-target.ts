@@ -17,7 +17,6 @@ import { readEnvironment as readPodEnvironment } from './run.ts'
 const ENDPOINT = 'EIGENX_SIMULATOR_ENDPOINT'
 
 /**
- * @param options.isBrief - Leaves out how the pod started.
  * @returns `undefined` unless the app belongs to the simulator's network.
  * @throws UsageError
  */
@@ -25,7 +24,7 @@ export async function findSimulator(
   io: Io,
   config: EigenxConfig,
   folder: string,
-  { state: given, isBrief }: { state?: string; isBrief: boolean },
+  { state: given }: { state?: string },
 ): Promise<{ target: Target; rpcUrls: readonly string[] } | undefined> {
   const state = given ?? defaultState()
   const network = await readNetwork(io, join(state, 'network.toml')).catch(() => undefined)
@@ -41,7 +40,7 @@ export async function findSimulator(
     if (signal.aborted) return { status: 'interrupted', reasons: [] }
     const { isOk, text } = await callSimulator(state, 'apply', resolve(folder))
     if (!isOk) return { status: 'no-key', reasons: text.split('\n') }
-    if (!isBrief) io.err(printableLines(text))
+    if (!io.isBrief) io.err(printableLines(text))
     const reasons = await describeDomain(release)
     return { status: 'deployed', reasons, wallet: await proveWallet(io, state, folder) }
   }

@@ -46,7 +46,7 @@ describe('a release', () => {
     const upgrading = run(['release', 'upgrade'], b)
     await vi.waitUntil(async () => {
       const { out } = await runCli(['release', 'status'], b)
-      return out[0]?.endsWith('The release in release is pending.')
+      return out[0]?.endsWith('The release in the folder "release" is pending.')
     }, PATIENCE)
     const { out, code } = await runCli(['release', 'status'], b)
     expect(code).toBe(0)
@@ -68,7 +68,10 @@ describe('a release', () => {
     expect((await back).code).toBe(0)
     expect(await served(app)).toEqual(['a', 'b'])
     const again = await run(['release', 'rollback'], b)
-    expect([again.code, again.out[0]]).toEqual([0, `done  release published for app ${appOf(app)}`])
+    expect([again.code, again.out[0]]).toEqual([
+      0,
+      `done  app ${appOf(app)} already has this release`,
+    ])
 
     // Nobody has to confirm it for the window to end.
     const ending = run(['release', 'upgrade', '--keep-previous', '0'], a)

@@ -7,8 +7,8 @@ import { fakeChain } from '../release/chain-kit.ts'
 import { checkout, podOf } from '../release/kit.ts'
 
 const WITHOUT_CLASS = podOf(0).replace(/ +runtimeClassName.*\n/, '')
-const IN_FULL = /^warn +RUNTIME_CLASS_MISSING/m
-const IN_SUMMARY = /^Still applies: .*RUNTIME_CLASS_MISSING.*--verbose/m
+const IN_FULL = /^warn +RUNTIME_CLASS_MISSING|^warning: .*\(RUNTIME_CLASS_MISSING\)$/m
+const IN_SUMMARY = /^warning: still unresolved: .*RUNTIME_CLASS_MISSING.*--verbose/m
 
 function open() {
   const { files } = checkout({ 'pod.yaml': WITHOUT_CLASS })
@@ -27,7 +27,7 @@ test('a standing warning shrinks to one line, beside a new warning in full', asy
   const second = await prepare()
   expect(second).toMatch(IN_SUMMARY)
   expect(second).not.toMatch(IN_FULL)
-  expect(second).toMatch(/^warn +YAML_KEY_TWICE/m)
+  expect(second).toMatch(/^warning: line \d+: .*\(YAML_KEY_TWICE\)$/m)
 })
 
 test('--verbose and a CI log show every warning in full, and use up none', async () => {

@@ -3,7 +3,7 @@ import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import type { ReleaseContent } from '../../../sdk/chain/app-releases.ts'
 import { DISCLOSURE } from '../../../toolkit/chain/release-info.ts'
 import { explainPod } from '../../../toolkit/release/plan/plan-pod.ts'
-import { describeBriefPlan } from '../../../toolkit/release/publish/first-plan.ts'
+import { describeBriefPlan } from '../../../toolkit/release/publish/brief-plan.ts'
 import { describeRestart } from '../../../toolkit/release/publish/secret-warnings.ts'
 import { type FakeChain, fakeChain } from './chain-kit.ts'
 import { deployFiles, manifestOf } from './deploy-kit.ts'
@@ -53,7 +53,7 @@ test('the brief plan of a first release keeps every public value, and what the h
     '.env': 'FIRST=one\nSECOND=two\n',
   })
   const { publication } = await deployFiles(files, { envFile: '.env' })
-  const plan = describeBriefPlan(publication?.changes ?? [], {})
+  const plan = describeBriefPlan(publication?.changes ?? [], {}, { isDisclosed: true })
   for (const text of [
     'Public for ever',
     'LEVEL  info',

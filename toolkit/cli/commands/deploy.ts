@@ -28,10 +28,7 @@ export function addDeployCommand(program: Command, { io, exit }: Context): void 
       'limit of each wait (default: none for the chain, 600 for the pod)',
       timeoutArgument,
     )
-    .option(
-      '--verbose',
-      'also print the notes of "release prepare", and a first release’s whole plan',
-    )
+    .option('--verbose', 'print the whole plan, and every finding in full')
   withPublishing(withSending(command))
     .addHelpText(
       'after',

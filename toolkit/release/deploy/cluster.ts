@@ -5,6 +5,7 @@ import { parseQuantity } from '../../../policy/prepare/quantity.ts'
 import { asRecord } from '../../../policy/prepare/resources.ts'
 import type { Io } from '../../io.ts'
 import { visitApp } from '../../live/visit.ts'
+import { warnUser } from '../../notices.ts'
 import { nameService } from '../prepare/https-objects.ts'
 import type { Preparation } from '../prepare/prepare.ts'
 import type { PublishOptions } from '../publish/publish.ts'
@@ -26,6 +27,7 @@ import { watchRollout } from '../rollout/watch.ts'
 import { applyManifest, readLiveObjects } from './apply.ts'
 import { describeDomain } from './domain.ts'
 import { adviseOnFixedClass, adviseOnSize, followExpansion, watchExpansion } from './expansion.ts'
+import { findLeftoverServices, listAbsentServices } from './leftover-services.ts'
 import { checkMissingClaim } from './missing-claim.ts'
 
 const TIMEOUT_SECONDS = 600
@@ -173,10 +175,28 @@ export async function openCluster(
         retry: waitForLoadBalancer(io, seconds, signal),
       })
       reasons.push(...records)
+      await warnOfLeftovers(io, scoped, manifest, expected)
     }
     return { ...outcome, reasons, ...(wallet && { wallet }) }
   }
   return { name: { kind: 'kubernetes', context }, check, readClaimBytes, start }
+}
+
+/** An account that may not read Services gets no warning. */
+async function warnOfLeftovers(
+  io: Io,
+  run: Run,
+  manifest: Manifest,
+  { kubectl }: Expected,
+): Promise<void> {
+  const absent = listAbsentServices(manifest).map((name) => `service/${name}`)
+  if (absent.length === 0) return
+  const { out } = await run(['get', ...absent, '--ignore-not-found', '-o', 'json'])
+  for (const name of findLeftoverServices(manifest, out))
+    warnUser(
+      io,
+      `the Service ${name} is not in the manifest, but its load balancer still exists, with its cost. Unless you need it, run:\n  ${kubectl(`delete service ${name}`)}`,
+    )
 }
 
 /** @returns A function that pauses, and resolves with `false` once the time is up. */

@@ -1,6 +1,7 @@
 /** Tells the developer of a disclosed app which imported secrets hide an address from its users. @module */
 import { placeholderOf } from '../../../policy/placeholders.ts'
 import type { Io } from '../../io.ts'
+import { noteUser } from '../../notices.ts'
 import type { NewSecret, SecretsFiles } from '../../secrets/edit.ts'
 import { parseReleaseSettings, readSettingsText, settingsPath } from '../../settings/settings.ts'
 import { DISCLOSE } from '../folder/base.ts'
@@ -23,9 +24,10 @@ export async function noteSealedUrls(
   )
   const [first] = names
   if (first === undefined || !(files.disclose === true || (await isDisclosedApp(io, files)))) return
-  io.err(
+  noteUser(
+    io,
     [
-      `note: sealed with their addresses: ${names.join(', ')}. Users cannot see these URLs, and you could change them without a new review.`,
+      `sealed with their addresses: ${names.join(', ')}. Users cannot see these URLs, and you could change them without a new review.`,
       'To make an address public, write the URL in pod.yaml, and keep only its credential as a secret:',
       `  - { name: ${first}, value: "https://api.example.com/?key=${placeholderOf('API_KEY')}" }`,
       `Then delete ${first} from the imported file, and run "secrets rm ${first}".`,

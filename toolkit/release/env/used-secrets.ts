@@ -12,7 +12,7 @@ export const listUsedSecrets = (yaml: string): Set<string> =>
 
 /** @param source - The imported file. */
 export const describeUnused = (source: string, names: readonly string[]): string =>
-  `note: these secrets are still sealed for the app: ${names.join(', ')}. They are not in ${source}, and no container gets them. Unless code with the SDK reads such a secret, remove it with "secrets rm ${names[0]}".`
+  `these secrets are still sealed for the app: ${names.join(', ')}. They are not in ${source}, and no container gets them. Unless code with the SDK reads such a secret, remove it with "secrets rm ${names[0]}".`
 
 function listInPods(yaml: string): Set<string> {
   const { documents, workloads } = parseManifestFile(yaml)

@@ -5,7 +5,7 @@
  */
 
 import { MAX_CONTAINERS } from '../../../policy/read/shape.ts'
-import type { PolicyVerdict } from '../../../policy/types.ts'
+import type { Finding, PolicyVerdict } from '../../../policy/types.ts'
 import type { Change } from '../../chain/changes.ts'
 import type { Requirement } from '../../chain/confirmations.ts'
 import { fingerprint } from '../../chain/release-info.ts'
@@ -42,7 +42,10 @@ const KINDS: ReadonlyMap<string, string> = new Map([
   ['HOST_FILES', 'The host supplies the files of a folder.'],
   ['IMAGE_SWAP', 'The host may run a container on another image of the pod.'],
   ['VOLUME_IN_HOST_FOLDER', 'The host may replace a volume with its own files.'],
-  ['PERSISTENT_VOLUME', 'The host may roll back, clone or swap the disks of a persistent volume.'],
+  [
+    'PERSISTENT_VOLUME',
+    'The host may roll back, clone or swap a volume’s disks, and so read and replace its files.',
+  ],
   ['BLANK_VOLUME', 'The host may start the app on an empty volume.'],
   ['CONTAINER_PRIVILEGED', 'A container has capabilities that reach into the guest.'],
   [
@@ -53,6 +56,7 @@ const KINDS: ReadonlyMap<string, string> = new Map([
 ])
 /** Warnings that are about our tools, not about the pod. */
 const UNRELATED = ['RULES_SUPERSEDED', 'MORE_FINDINGS']
+const COMMAND_LINE = /^Container \d+: The host may run .* at any time\./
 const CONTAINER = /containers\[(\d+)\]/
 
 export function listHostAccess({ findings, analysis }: PolicyVerdict): HostAccess[] {
@@ -115,6 +119,15 @@ export function compareHostAccess(
     ...before.filter((id) => !after.includes(id)).map((id) => line('remove', textOf(id))),
     ...[...added, ...unlisted].map(addition),
   ]
+}
+
+/** Whether the plan's line says what the finding says. Each allowed command has a line in other words. */
+export function isLineOf(
+  { code, message }: Finding,
+  { subject, action, detail = '' }: Change,
+): boolean {
+  if (action === 'remove' || (subject !== 'host' && subject !== 'inspect')) return false
+  return detail.includes(message) || (code === 'EXEC_ALLOWED' && COMMAND_LINE.test(detail))
 }
 
 export const codeOf = (id: string): string => id.replace(/:.*/, '')

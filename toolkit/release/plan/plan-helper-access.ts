@@ -8,6 +8,7 @@ import { needs } from '../../chain/confirmations.ts'
 import { fingerprint, parseReleaseInfo } from '../../chain/release-info.ts'
 import type { ReleaseFolder } from '../folder/folder.ts'
 
+export const HELPER_ACCESS = 'Helper access:'
 const REMEDY =
   'To keep the keys from network requests, write helper_access under [prepare] in eigenx.release.toml.'
 
@@ -22,8 +23,8 @@ export function compareHelperAccess(
   const containers = [...((folder && readGuardTable(folder.initdata.data))?.keys() ?? [])]
   const [had, has] = [old, next].map((ids) => describeHelperAccess(ids && namesOf(ids, containers)))
   if (before === undefined)
-    return [{ subject: 'host', action: 'add', detail: `Helper access: ${has}.` }]
-  const detail = `Helper access: ${has} (before: ${had}).`
+    return [{ subject: 'host', action: 'add', detail: `${HELPER_ACCESS} ${has}.` }]
+  const detail = `${HELPER_ACCESS} ${has} (before: ${had}).`
   const change: Change = { subject: 'host', action: 'change', detail }
   if (next !== undefined || folder === undefined) return [change]
   return [{ ...change, detail: `${detail} ${REMEDY}`, ...needs('lost-option', 'helper-access') }]

@@ -20,6 +20,7 @@ import { listPlainValues, type PlainValue } from '../folder/plain-values.ts'
 import type { Plan } from './plan.ts'
 import { compareSidecars, warnOfPlainPorts } from './plan-https.ts'
 
+export const PUBLIC_MARK = '  (public)'
 const MAX_SHOWN = 200
 const HIDDEN = '[looks like a credential]'
 
@@ -49,7 +50,7 @@ export function explainPod(
   const named = changes.map((change): Change => {
     const { detail, ...rest } = change
     const credential = findPublicCredential(change, content)
-    if (credential) return { ...rest, detail: `${HIDDEN}  (public)`, ...needs(credential) }
+    if (credential) return { ...rest, detail: `${HIDDEN}${PUBLIC_MARK}`, ...needs(credential) }
     // With guarded start, containers get these secrets too.
     if (isGuarded && change.subject === 'secret' && detail === 'app-only') return rest
     const name =
@@ -113,7 +114,7 @@ function compareValues(
     // Secrets have their own lines, so a first release need not repeat them.
     if (isSealed ? isSame || before.length === 0 : isSame && !becomesPublic) return []
     const values = (old === undefined || isSame ? [next] : [old, next]).map(show).join(' -> ')
-    const detail = isPublic && !isSealed ? `${values}  (public)` : values
+    const detail = isPublic && !isSealed ? `${values}${PUBLIC_MARK}` : values
     const change: Change = { subject, action: old ? 'change' : 'add', name, detail }
     return [isPublic && next.credential ? { ...change, ...needs(next.credential) } : change]
   })

@@ -7,6 +7,8 @@ import { needs } from '../../chain/confirmations.ts'
 import { parseReleaseInfo } from '../../chain/release-info.ts'
 import type { ReleaseFolder } from '../folder/folder.ts'
 
+export const OPEN_PORTS = 'Open ports:'
+
 /** @param folder - Absent for a rollback, which may lose the packet filter without a flag. */
 export function comparePorts(
   before: ReleaseContent | undefined,
@@ -17,8 +19,8 @@ export function comparePorts(
   const [had, has] = [describePorts(old), describePorts(next, folder?.portCauses)]
   if (had === describePorts(next)) return []
   if (before === undefined)
-    return [{ subject: 'host', action: 'add', detail: `Open ports: ${has}.` }]
-  const detail = `Open ports: ${has} (before: ${had}).`
+    return [{ subject: 'host', action: 'add', detail: `${OPEN_PORTS} ${has}.` }]
+  const detail = `${OPEN_PORTS} ${has} (before: ${had}).`
   const change: Change = { subject: 'host', action: 'change', detail }
   if (next !== undefined || folder === undefined) return [change]
   const remedy =

@@ -169,7 +169,11 @@ function compareContents(
   const changes = differences(old, next).map(
     ({ name, action }): Change => ({ subject: 'image', action, name }),
   )
-  if (before.registry !== after.registry)
+  // `registry` is that of the first container, so with several images it also changes with their order.
+  const hasSeveral = [imagesOf(before), imagesOf(after), folder?.imageNames].some(
+    (images) => new Set(images).size > 1,
+  )
+  if (before.registry !== after.registry && !hasSeveral)
     changes.push({
       subject: 'image',
       action: 'change',

@@ -31,7 +31,7 @@ const MAX_SEARCHED = 8
 
 type StatusInput = {
   place: 'current' | 'pending' | 'previous' | 'older' | 'not on chain'
-  /** Completes "The release in FOLDER is". */
+  /** Completes "The release in the folder … is". */
   description: string
   /** Pods of a previous release may still start. */
   isInWindow?: boolean

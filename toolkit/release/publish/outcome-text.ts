@@ -1,10 +1,10 @@
 /** The text and exit code of a publication, for the `release` commands and `deploy`. Pure. @module */
-import { printable, printableLines } from '../../../sdk/node/printable.ts'
+import { printable } from '../../../sdk/node/printable.ts'
 import { type Approvals, type Change, missingFlags } from '../../chain/changes.ts'
 import { describeView } from '../../chain/status.ts'
 import type { ExitCode } from '../../io.ts'
-import type { Notice } from '../../notices.ts'
 import { adviseSettings } from '../../settings/advice.ts'
+import { wrap } from '../../terminal.ts'
 import type { KeyService } from './key-service.ts'
 import type { Outcome } from './publish.ts'
 
@@ -42,24 +42,29 @@ const JSON_NAMES: Readonly<Record<string, string>> = {
 /** What `--json` calls a status or the operators' verdict. Scripts rely on these names. */
 export const jsonNameOf = (status: string): string => JSON_NAMES[status] ?? status
 
-export const describeNotice = ({ level, text }: Notice): string =>
-  printableLines(`${level}: ${text}`)
+export type PlanLine = Omit<Change, 'subject'> & {
+  /** The brief plan has two subjects of its own. */
+  subject: Change['subject'] | 'access' | 'pod'
+  /** Of the finding that the line states. */
+  code?: string | undefined
+}
 
 export function describePlan(
-  changes: readonly Change[],
+  changes: readonly PlanLine[],
   approvals: Approvals = {},
-  heading = 'Plan:',
+  { heading = 'Plan:', columns }: { heading?: string; columns?: number | undefined } = {},
 ): string {
   const missing = missingFlags(changes, approvals)
-  const lines = changes.map(({ action, subject, name, detail, requires }) => {
+  const lines = changes.map(({ action, subject, name, detail, code, requires }) => {
     const text = subject === 'host' && detail ? adviseSettings(detail) : detail
     const short = text?.replace(/\b([0-9a-f]{12})[0-9a-f]{76,}([0-9a-f]{8})\b/g, '$1…$2')
     const flag =
       requires && `(${missing.includes(requires) ? 'needs' : 'confirmed with'} ${requires})`
-    const parts = [name, short, flag].filter(Boolean)
-    return printable(`  ${SIGNS[action]} ${subject.padEnd(8)} ${parts.join('  ')}`)
+    const parts = [name, short, code && `(${code})`, flag].filter(Boolean)
+    const start = `  ${SIGNS[action]} ${subject.padEnd(8)} `
+    return wrap(start + printable(parts.join('  ')), columns, start.length)
   })
-  return lines.length === 0 ? 'Plan: no changes.' : [heading, ...lines].join('\n')
+  return lines.length === 0 ? 'Plan: no changes.' : [wrap(heading, columns), ...lines].join('\n')
 }
 
 /** The last line of a refusal. The flags of a stale folder would also confirm the loss of what it has not seen. */

@@ -70,7 +70,9 @@ export async function releaseSteps(
   const data = encode(abi, 'upgradeApp', chain.app, { ...content, publicEnv })
   const upgrade: ChainStep = {
     name: 'release',
-    text: `release published for app ${chain.app}`,
+    text: mustSend
+      ? `release published for app ${chain.app}`
+      : `app ${chain.app} already has this release`,
     ...(mustSend && { transaction: { to, data, call: 'AppController.upgradeApp' } }),
   }
   return [

@@ -118,11 +118,11 @@ function verifyWallet({ masterPublicKey, ...owner }: Signer, proof: string): Wal
 }
 
 /** The app id is shortened, because it looks like an address to fund. */
-const nameOf = ({ appId, generation }: Owner): string =>
-  `app ${appId.slice(0, 10)}… with key generation ${generation}`
+const nameOf = ({ appId, generation }: Owner, isBrief = false): string =>
+  `app ${appId.slice(0, 10)}…${isBrief && generation === 0 ? '' : ` with key generation ${generation}`}`
 
-export function describeWallet(result: WalletResult): string {
+export function describeWallet(result: WalletResult, isBrief = false): string {
   if (result.kind !== 'verified') return `No verified wallet address: ${result.reason}.`
   const caution = result.isSimulated ? ' This is a test network: send no real funds.' : ''
-  return `Wallet: ${result.evm} (EVM), ${result.solana} (Solana), verified for ${nameOf(result)}.${caution}`
+  return `Wallet: ${result.evm} (EVM), ${result.solana} (Solana), verified for ${nameOf(result, isBrief)}.${caution}`
 }

@@ -165,3 +165,29 @@ test('a repeated variable is applied on the client’s side, also if a kuberc fi
   const result = await applyManifest(run, toYaml(manifestOf('Deployment')), [], 'apply')
   expect(result.isOk).toBe(true)
 })
+
+const serviceOf = (name: string, spec: object = {}) => ({
+  apiVersion: 'v1',
+  kind: 'Service',
+  metadata: { name },
+  spec: { type: 'LoadBalancer', selector: { app: 'app' }, ...spec },
+})
+
+test.each([
+  ['a load balancer that left the manifest', [], serviceOf('app'), ['app']],
+  ['the UDP half of a load balancer', [serviceOf('app')], serviceOf('app-udp'), ['app-udp']],
+  ['the load balancer of removed HTTPS', [], serviceOf('app-https'), ['app-https']],
+  ['a load balancer of the manifest', [serviceOf('app')], serviceOf('app'), []],
+  ['another app’s load balancer', [], serviceOf('app', { selector: { app: 'other' } }), []],
+  ['a Service without a load balancer', [], serviceOf('app', { type: 'ClusterIP' }), []],
+  ['a name that the host has made up', [], serviceOf('app; reboot'), []],
+])('the Services to delete, with %s', async (_, services, live, names) => {
+  const { start, said } = await open([manifestOf('CronJob'), ...services], {
+    'get service/': { apiVersion: 'v1', kind: 'List', items: [live] },
+    'get cronjob': manifestOf('CronJob'),
+  })
+  expect((await start()).status).toBe('applied')
+  expect(said.join('\n').match(/(?<=kubectl delete service ).*(?= --context=test)/g) ?? []).toEqual(
+    names,
+  )
+})

@@ -1,0 +1,140 @@
+/**
+ * The plan for a person at a terminal. It omits a first release's pins, and what is the same in every
+ * app. A line that needs a flag, or that no rule here knows, stays as it is. Pure.
+ * @module
+ */
+import { finding } from '../../../policy/findings.ts'
+import { PIN_KEYS } from '../../../policy/judge/release.ts'
+import { DEFAULT_PATH } from '../../../policy/prepare/environment.ts'
+import { CDI_VARIABLE, VOLUME_CDI_KIND } from '../../../policy/volume-device.ts'
+import type { Approvals } from '../../chain/changes.ts'
+import { DISCLOSURE } from '../../chain/release-info.ts'
+import { HELPER_ACCESS } from '../plan/plan-helper-access.ts'
+import { PUBLIC_MARK } from '../plan/plan-pod.ts'
+import { OPEN_PORTS } from '../plan/plan-ports.ts'
+import { DERIVED_WALLET } from '../plan/plan-secrets.ts'
+import { describePlan, type PlanLine } from './outcome-text.ts'
+
+/** Every pod of `init` has these. */
+const DEFAULT_ACCESS = ['hostname', 'kubernetes_links'].map(
+  (kind) => finding('ENV_PATTERN', '', kind).message,
+)
+const FIRST_DISCLOSED =
+  'Plan. Public for ever: these lines, the pod’s other settings and eigenx.toml (--verbose shows more).'
+const FIRST_UNDISCLOSED =
+  'Plan. Public for ever: images, pins, [public_env] and the names of secrets (--verbose shows more).'
+const UNLISTED_CHANGE: PlanLine = {
+  subject: 'pod',
+  action: 'change',
+  detail: 'has other settings, which the plan cannot list. "release diff" compares two releases.',
+}
+const TAG = /:([^:/]+)$/
+const VOLUME_MARKER = `.env.${CDI_VARIABLE}`
+
+const isAdded = (line: PlanLine, subject: PlanLine['subject']): boolean =>
+  line.subject === subject && line.action === 'add' && line.requires === undefined
+
+const withoutMark = (detail = ''): string =>
+  detail.endsWith(PUBLIC_MARK) ? detail.slice(0, -PUBLIC_MARK.length) : detail
+
+export function describeBriefPlan(
+  changes: readonly PlanLine[],
+  approvals: Approvals,
+  { isDisclosed, columns }: { isDisclosed: boolean; columns?: number | undefined },
+): string {
+  // Only a first release adds a wallet.
+  const isFirst = changes.some((one) => isAdded(one, 'wallet'))
+  const news = changes.filter((one) => !isAdded(one, 'inspect'))
+  const shortened = isFirst ? shortenFirst(news) : replaceInitdataPin(news)
+  const lines = nameImages(shortened, isDisclosed && !isFirst ? PUBLIC_MARK : '').map(nameAccess)
+  // What the host may do comes last, beside the warnings.
+  const sorted = lines.toSorted(
+    (a, b) => Number(a.subject === 'host') - Number(b.subject === 'host'),
+  )
+  const heading = isDisclosed ? FIRST_DISCLOSED : FIRST_UNDISCLOSED
+  return describePlan(sorted, approvals, { columns, ...(isFirst && { heading }) })
+}
+
+const listContainers = (variables: readonly PlanLine[]): string =>
+  variables.map(({ name = '' }) => name.split('.', 1)[0]).join(', ')
+
+function shortenFirst(changes: readonly PlanLine[]): PlanLine[] {
+  const recipients = changes.filter(({ subject }) => subject === 'recipient')
+  const own = recipients.length === 1 ? recipients[0]?.name : undefined
+  const markers = changes.filter(
+    (one) =>
+      one.name?.endsWith(VOLUME_MARKER) &&
+      withoutMark(one.detail).replace(/=\d+$/, '') === VOLUME_CDI_KIND,
+  )
+  const isDefault = (change: PlanLine): boolean => {
+    const { subject, name, detail = '' } = change
+    if (subject === 'host')
+      return DEFAULT_ACCESS.includes(detail) || (!!own && detail.includes(own))
+    if (subject === 'recipient') return name === own
+    if (subject === 'wallet') return detail === DERIVED_WALLET
+    return subject === 'pin' || name === DISCLOSURE || markers.includes(change)
+  }
+  const secrets = changes.filter((one) => isAdded(one, 'secret'))
+  const paths = changes.filter(
+    (one) => one.name?.endsWith('.env.PATH') && withoutMark(one.detail) === DEFAULT_PATH,
+  )
+  const mounting = listContainers(markers)
+  return changes.flatMap((one): PlanLine[] => {
+    if (!isAdded(one, one.subject)) return [one]
+    if (one === secrets[0]) {
+      const name = secrets.map((secret) => secret.name).join(', ')
+      return [{ ...one, name, detail: '(names are public, values stay encrypted)' }]
+    }
+    if (one === paths[0])
+      return [{ ...one, name: `PATH of ${listContainers(paths)}`, detail: DEFAULT_PATH }]
+    if (secrets.includes(one) || paths.includes(one) || isDefault(one)) return []
+    if (one.subject === 'volume' && mounting) return [{ ...one, detail: `mounted in ${mounting}` }]
+    return [{ ...one, detail: withoutMark(one.detail) }]
+  })
+}
+
+/** Every change of the pod changes this hash, so the hash is news only if no line names such a change. */
+function replaceInitdataPin(changes: readonly PlanLine[]): PlanLine[] {
+  const isExplained = changes.some(
+    ({ subject, action, name }) =>
+      action !== 'unknown' &&
+      (['image', 'command', 'file', 'host', 'volume'].includes(subject) || name?.includes('.env.')),
+  )
+  return changes.flatMap((one) => {
+    if (one.name !== PIN_KEYS.initdata || one.action !== 'change' || one.requires) return one
+    return isExplained ? [] : UNLISTED_CHANGE
+  })
+}
+
+/** An image's line has its digest as `name`, and its repository and tag as `detail`. */
+function nameImages(lines: readonly PlanLine[], mark: string): PlanLine[] {
+  const images = lines.filter(
+    (one) => one.subject === 'image' && one.name && one.detail && !one.requires,
+  )
+  const repository = ({ detail = '' }: PlanLine): string => detail.replace(TAG, '')
+  const version = ({ name = '', detail = '' }: PlanLine): string =>
+    `${TAG.exec(detail)?.[1] ?? ''} (sha256:…${name.slice(-8)})`.trimStart()
+  return lines.flatMap((line): PlanLine[] => {
+    if (!images.includes(line)) return [line]
+    const [old, next, third] = images.filter((one) => repository(one) === repository(line))
+    if (old?.action !== 'remove' || next?.action !== 'add' || third) {
+      const detail = version(line) + (line.action === 'add' ? mark : '')
+      return [{ ...line, name: repository(line), detail }]
+    }
+    const detail = `${version(old)} -> ${version(next)}${mark}`
+    return line === old ? [] : [{ ...line, action: 'change', name: repository(line), detail }]
+  })
+}
+
+/** `--json` lists ports and helper access under the subject `host`, although neither is about the host alone. */
+function nameAccess(line: PlanLine): PlanLine {
+  const { subject, detail = '' } = line
+  if (subject !== 'host') return line
+  if (detail.startsWith(OPEN_PORTS)) return { ...line, subject: 'access' }
+  if (!detail.startsWith(HELPER_ACCESS)) return line
+  const text = detail.replace(
+    HELPER_ACCESS,
+    'Containers that may request the app’s keys and secrets:',
+  )
+  return { ...line, subject: 'access', detail: text }
+}
