@@ -10,9 +10,10 @@ import { samplesIn } from './samples/kit.ts'
 import { selectedTiers } from './tiers.ts'
 
 const TIMEOUT_MS = 900_000
-const FIRST_DEPLOY = 'eigenx-tee deploy --env-file .env'
+const FIRST_COMMANDS = /^eigenx-tee (init|deploy) --(?:compose|env-file) .*/gm
+const [COLUMNS, ROWS] = [100, 30]
 /** This test's shell has pipes. */
-const AT_A_TERMINAL = `script -qec '${FIRST_DEPLOY}' /dev/null </dev/null | tee screen.txt`
+const AT_A_TERMINAL = `NO_COLOR=1 script -qec 'stty cols ${COLUMNS}; $&' /dev/null </dev/null | tee $1.txt`
 let home = ''
 let terminal: Terminal
 let review = ''
@@ -67,7 +68,7 @@ test(
           join(home, 'first-app/app.mjs'),
           `${sample}console.log('mnemonic:', mnemonic)`,
         )
-      const typed = fillIn(text.replace(FIRST_DEPLOY, AT_A_TERMINAL))
+      const typed = fillIn(text.replace(FIRST_COMMANDS, AT_A_TERMINAL))
       const code = expected.startsWith('Needs review') ? 1 : 0
       if (text.includes('sim -- bash')) await terminal.run(text, expected)
       else said = await terminal.run(`${typed}echo "exit code $?"`, `${expected}exit code ${code}`)
@@ -78,7 +79,7 @@ test(
     const wallets = terminal.output().match(/^Wallet: 0x\w{40}/gm) ?? []
     expect([wallets.length, new Set(wallets).size]).toEqual([2, 1])
     expect(terminal.output()).toMatch(/\+ image .*my-app:1\.1.*Release 1 of app/s)
-    expect(terminal.output()).not.toMatch(/^warn +(?!PERSISTENT_VOLUME|BLANK_VOLUME)\w/m)
+    expect(terminal.output()).not.toMatch(/^warn/m)
     expect(terminal.output()).toMatch(/runs a sample app.*has 100 ether.*Status page/s)
   },
   TIMEOUT_MS,
@@ -88,17 +89,30 @@ const readOutput = async (path: string) =>
   (await readFile(join(home, path), 'utf8')).replaceAll('\r', '').trimEnd()
 
 test('at a terminal, the first deploy and the review show the database’s address, and no password', async () => {
-  for (const shown of [await readOutput('first-app/screen.txt'), review]) {
+  for (const shown of [await readOutput('first-app/deploy.txt'), review]) {
     expect(shown).toMatch(/postgres:\$\{sealed\.DB_PASSWORD\}@db/)
     expect(shown).not.toContain('example@')
   }
 })
 
 test('at a terminal, the first deploy names its target, and all that becomes public', async () => {
-  const screen = await readOutput('first-app/screen.txt')
+  const screen = await readOutput('first-app/deploy.txt')
   expect(screen).toMatch(/Deploying to.*with the account 0x.*is deployed/s)
   for (const text of ['my-app', 'postgres', 'DB_PASSWORD', 'PATH']) expect(screen).toContain(text)
 })
+
+test.each(['init', 'deploy'])(
+  'the first %s fits one screen, and states the volume’s limit',
+  async (command) => {
+    const screen = await readOutput(`first-app/${command}.txt`)
+    // A slow machine adds lines of progress.
+    const lines = screen.split('\n').filter((line) => !line.startsWith('…'))
+    const rows = lines.reduce((sum, line) => sum + Math.ceil(line.length / COLUMNS), 0)
+    // The command and the next prompt take a row each.
+    expect(rows + 2, screen).toBeLessThanOrEqual(ROWS)
+    expect(screen).toMatch(/read\s+and\s+replace/)
+  },
+)
 
 test('the review ends with the flag that accepts it', () => {
   expect(/^Review for.*?^Needs review.*?$/ms.exec(review)?.[0]).toContain('--accept')

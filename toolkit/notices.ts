@@ -17,7 +17,7 @@ export type Notice = {
   text: string
 }
 
-type Output = Pick<Io, 'err'> & Partial<Pick<Io, 'color' | 'columns' | 'isBrief' | 'told'>>
+type Output = Pick<Io, 'err'> & Partial<Pick<Io, 'color' | 'columns' | 'held' | 'isBrief' | 'told'>>
 
 const PREFIXES = { warning: 'warning: ', note: 'note: ', result: '', detail: '' } as const
 
@@ -35,12 +35,28 @@ export function formatNotice({ level, text }: Notice, columns?: number): string 
 }
 
 export function tellUser(io: Output, notice: Notice): void {
-  if (notice.level === 'detail' && io.isBrief) return
+  const { level } = notice
+  if (level === 'detail' && io.isBrief) return
   const text = formatNotice(notice, io.columns)
   if (io.told?.has(text)) return
   io.told?.add(text)
   const paint = createPaint(io.color === true && io.columns !== undefined)
-  io.err(notice.level === 'warning' ? paint('yellow', text) : text)
+  const line = level === 'warning' ? paint('yellow', text) : text
+  if (io.held && (level === 'note' || level === 'warning')) io.held[level].push(line)
+  else io.err(line)
+}
+
+/** Prints the results of `work` first, then its notes, then its warnings. A question or an error loses none. */
+export async function withNoticesLast<T>(io: Io, work: (io: Io) => Promise<T>): Promise<T> {
+  const held: Io['held'] = { note: [], warning: [] }
+  const flush = (): void => {
+    for (const line of [...held.note.splice(0), ...held.warning.splice(0)]) io.err(line)
+  }
+  const ask: Io['ask'] = async (question) => {
+    flush()
+    return io.ask?.(question)
+  }
+  return work({ ...io, held, ...(io.ask && { ask }) }).finally(flush)
 }
 
 export const warnUser = (io: Output, text: string): void => tellUser(io, warning(text))

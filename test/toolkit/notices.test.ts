@@ -1,5 +1,13 @@
 import { expect, test } from 'vitest'
-import { formatNotice, note, tellUser, warning, warnUser } from '../../toolkit/notices.ts'
+import {
+  result,
+  withNoticesLast,
+  formatNotice,
+  note,
+  tellUser,
+  warning,
+  warnUser,
+} from '../../toolkit/notices.ts'
 
 test('a user’s text can neither steer the terminal nor begin a line', () => {
   expect(formatNotice(warning('a\u001b[2J\r\u202e\nWallet: 0x1'))).toBe(
@@ -30,4 +38,17 @@ test('a command says each thing once, and brief output omits only details', () =
   tellUser(io, { level: 'detail', text: 'omitted' })
   tellUser({ ...io, isBrief: false }, { level: 'detail', text: 'shown' })
   expect(said).toEqual(['warning: one', 'warning: two', 'shown'])
+})
+
+test('warnings come last, but before a question and despite an error', async () => {
+  const said: string[] = []
+  const print = async (line: string) => void said.push(line)
+  const work = withNoticesLast(Object({ err: print, ask: print }), async (io) => {
+    for (const notice of [warning('a'), note('b'), result('c')]) tellUser(io, notice)
+    await io.ask?.('d?')
+    warnUser(io, 'e')
+    throw new Error('failed')
+  })
+  await expect(work).rejects.toThrow('failed')
+  expect(said).toEqual(['c', 'note: b', 'warning: a', 'd?', 'warning: e'])
 })

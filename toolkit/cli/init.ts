@@ -12,6 +12,8 @@ import type { InitAppOptions } from '../release/init/flags.ts'
 import { DEFAULT_ENV_FILE, DEFAULT_MANIFEST } from '../release/prepare/deployment.ts'
 import { GUEST_FILE } from '../release/prepare/prepare.ts'
 import { describeSigner, findDefaultSigner } from './default-signer.ts'
+import { tellUser, withNoticesLast } from '../notices.ts'
+import { wrap } from '../terminal.ts'
 
 export async function init(io: Io, folder: string, options: InitAppOptions): Promise<void> {
   const { compose } = options
@@ -30,9 +32,12 @@ export async function init(io: Io, folder: string, options: InitAppOptions): Pro
     ...options,
     ...(isNew && network && (await findDefaultSigner(io, options, network.masterPublicKey))),
   }
-  const { manifest, ...result } = await initApp(io, folder, signing)
-  const signer = isNew && (await describeSigner(signing))
-  if (signer) io.err(`The ${signer} will own the app, and sign its releases.`)
+  const { manifest, ...result } = await withNoticesLast(io, async (ordered) => {
+    const made = await initApp(ordered, folder, signing)
+    const signer = isNew && (await describeSigner(signing, io.isTerminal))
+    if (signer) tellUser(io, { level: 'result', text: `The ${signer} will own the app.` })
+    return made
+  })
   if (options.json) return io.out(JSON.stringify(result, null, 2))
   if (options.image !== undefined || manifest !== undefined) {
     const names = await io.listFolder(folder).catch(() => undefined)
@@ -42,7 +47,8 @@ export async function init(io: Io, folder: string, options: InitAppOptions): Pro
       formatEnvFile(envFile, folder),
       ...(manifest?.imageFlags ?? []).map((image) => ` --image ${image}`),
     ]
-    return io.out(`Wrote ${result.files.join(', ')} for app ${result.app}.
+    const wrote = `Wrote ${result.files.join(', ')} for app ${result.app}.`
+    return io.out(`${wrap(wrote, io.isTerminal ? io.columns : undefined)}
 Next${folder === '.' ? '' : `, in ${folder}`}:
   eigenx-tee deploy${flags.join('')}${formatSigner(options, folder)}`)
   }
@@ -54,8 +60,10 @@ Next${folder === '.' ? '' : `, in ${folder}`}:
 }
 
 async function initAgain(...given: Parameters<typeof convertAgain>): Promise<void> {
-  const [io, folder, , options] = given
-  const { app } = await convertAgain(...given)
+  const [io, folder, toml, options] = given
+  const { app } = await withNoticesLast(io, (ordered) =>
+    convertAgain(ordered, folder, toml, options),
+  )
   const files = [DEFAULT_MANIFEST, LOCK_FILE].map((name) => join(folder, name))
   if (options.json) return io.out(JSON.stringify({ app, files }, null, 2))
   io.out(`Converted into ${files.join(' and ')} for app ${app}.

@@ -40,7 +40,7 @@ export function readingOf({ project, findings, dotenv, secrets }: Reader): Readi
     wanted,
     // An empty line such as MNEMONIC= has nothing that the user could miss.
     skipped: [...dotenv.keys()].filter(
-      (name) => dotenv.get(name) !== '' && !secrets.named.has(variableOrigin(name)),
+      (name) => dotenv.get(name)?.value !== '' && !secrets.named.has(variableOrigin(name)),
     ),
   }
 }

@@ -90,7 +90,15 @@ test('a later plan at a terminal hides no disclosure, loss of data or power of t
 test('reordered containers change the pod, and no image', async () => {
   const { app } = await deployed(true)
   app.edit('compose.yaml', '    depends_on: [db]\n', '')
-  expect(await app.run(DEPLOY)).not.toMatch(/~ image|no changes/)
+  expect(await app.run(DEPLOY)).not.toMatch(/~ image|CDI|no changes/)
+})
+
+test('a new warning stands apart from the known limits', async () => {
+  const { app } = await deployed(true)
+  app.edit('compose.yaml', 'ports:', 'volumes: [db:/shared]\n    ports:')
+  expect(await app.run(DEPLOY)).toMatch(
+    /\+ volume +mounted in app.*^Still applies: .*^warning: [^\n]*\(VOLUME_WITH_KEYS\)$/ms,
+  )
 })
 
 test('a change without a line of its own is still announced', async () => {

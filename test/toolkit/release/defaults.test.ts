@@ -47,7 +47,7 @@ test('at a terminal, prepare prints its warnings and the next step; --verbose pr
   const print = async (isTerminal: boolean, ...flags: string[]) =>
     (await runCli(['release', 'prepare', ...flags], files, { isTerminal })).out.join('\n')
   const brief = await print(true)
-  expect(brief).toMatch(/warn +RUNTIME_CLASS_MISSING.*Next: eigenx-tee release publish/s)
+  expect(brief).toMatch(/warning: .*\(RUNTIME_CLASS_MISSING\).*Next: eigenx-tee release publish/s)
   expect(brief).not.toMatch(/^info|publicEnv/m)
   expect(await print(true, '--verbose')).toBe(await print(false))
   expect(await print(false)).toContain('publicEnv')

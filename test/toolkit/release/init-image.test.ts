@@ -10,6 +10,7 @@ import {
 import { formatDeployment } from '../../../toolkit/release/prepare/deployment.ts'
 import { devAddress, devKey } from '../../../toolkit/sim/contracts/deploy.ts'
 import { checkout, type Files, readerOf } from './kit.ts'
+import { describeLimits } from '../../../toolkit/release/init/limits.ts'
 
 function world(files: Files = {}, answers: string[] = []) {
   const said: string[] = []
@@ -110,3 +111,23 @@ test.each([
   await warnOfEnvInGit({ ...io, git: async () => listed }, '.env')
   expect(said).toEqual(expected.map((text) => expect.stringContaining(text)))
 })
+
+test.each([
+  [true, ['TOKEN'], [], undefined],
+  [true, ['MNEMONIC'], [], 'MNEMONIC'],
+  [true, [], ['app'], 'access to the helper'],
+  [true, [], undefined, 'access to the helper'],
+  [false, ['MNEMONIC'], ['app'], undefined],
+])(
+  'with a volume (%s), %j and helper_access %j, init warns of %s',
+  (hasVolume, names, helperAccess, risk) => {
+    const volume = hasVolume ? { path: '/data', isBlock: false } : undefined
+    const notices = describeLimits(formatDeployment('app', names, { volume }), {
+      hasHttps: false,
+      helperAccess,
+    })
+    expect(notices.some(({ text }) => text.includes('read and replace'))).toBe(hasVolume)
+    const warnings = notices.flatMap(({ level, text }) => (level === 'warning' ? text : []))
+    expect(warnings).toEqual(risk ? [expect.stringContaining(risk)] : [])
+  },
+)

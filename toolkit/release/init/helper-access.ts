@@ -1,4 +1,4 @@
-/** `init --helper-access`: which containers can request keys, and what a third-party app must expect. @module */
+/** `init --helper-access`: which containers can request keys. @module */
 import { join } from 'node:path'
 import { quote } from '../../../policy/findings.ts'
 import { parsePod } from '../../../policy/prepare/pod.ts'
@@ -10,21 +10,15 @@ import type { PrepareTable } from '../../settings/prepare-options.ts'
 import { DEFAULT_MANIFEST } from '../prepare/deployment.ts'
 import { MANIFEST } from '../prepare/prepare.ts'
 import type { InitAppOptions } from './flags.ts'
+import { warnUser } from '../../notices.ts'
 
 const NONE = 'none'
 const SKIP = 'skip'
 const WITHOUT_SETTING =
-  'warning: without --helper-access, every container can request the app’s mnemonic and secrets, and so can a user of a webhook feature. Under [prepare] in eigenx.release.toml, list the containers that use the SDK, or write helper_access = [].'
+  'without --helper-access, every container can request the app’s mnemonic and secrets, and so can a user of a webhook feature. Under [prepare] in eigenx.release.toml, list the containers that use the SDK, or write helper_access = [].'
 const EXPLANATION = `A container that uses the SDK needs access to the helper, which has the app’s mnemonic and secrets.
 Variables, files and HTTPS need no access, so answer "${NONE}" for third-party images.
 With "${SKIP}", every container has access, and so has a user of a webhook feature.`
-const FIRST_START =
-  'note: the host can repeat the app’s first start on a blank disk, with the real keys. If the first visitor becomes the administrator, that can be the host, so set the administrator from a secret.'
-const BEHIND_SIDECAR =
-  'Behind the HTTPS sidecar every visitor is localhost, so the app must not trust that address.'
-
-export const describeExpectations = (hasHttps: boolean): string =>
-  hasHttps ? `${FIRST_START} ${BEHIND_SIDECAR}` : FIRST_START
 
 /**
  * @param draft - The manifest that `init` is about to write. Without it, the folder has its own.
@@ -51,7 +45,7 @@ export async function chooseHelperAccess(
   const containers = io.ask && !json ? unlessRefused(() => listContainers(text)) : undefined
   const listed = containers && (await askForNames(io, containers))
   if (listed !== undefined) return { helper_access: listed }
-  io.err(WITHOUT_SETTING)
+  warnUser(io, WITHOUT_SETTING)
   return {}
 }
 

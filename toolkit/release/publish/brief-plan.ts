@@ -28,14 +28,23 @@ const UNLISTED_CHANGE: PlanLine = {
   action: 'change',
   detail: 'has other settings, which the plan cannot list. "release diff" compares two releases.',
 }
+/** Other subjects come first. What the host may do comes last, beside the warnings. */
+const ORDER = ['image', 'command', 'variable', 'file', 'secret', 'volume', 'access', 'host']
 const TAG = /:([^:/]+)$/
-const VOLUME_MARKER = `.env.${CDI_VARIABLE}`
 
 const isAdded = (line: PlanLine, subject: PlanLine['subject']): boolean =>
   line.subject === subject && line.action === 'add' && line.requires === undefined
 
 const withoutMark = (detail = ''): string =>
   detail.endsWith(PUBLIC_MARK) ? detail.slice(0, -PUBLIC_MARK.length) : detail
+
+/** Our variable that gives a container its mounts of the volume, by the container's number. */
+const isVolumeMarker = ({ name = '', detail, requires }: PlanLine): boolean =>
+  name.endsWith(`.env.${CDI_VARIABLE}`) &&
+  !requires &&
+  withoutMark(detail)
+    .split(' -> ')
+    .every((value) => value.replace(/=\d+$/, '') === VOLUME_CDI_KIND)
 
 export function describeBriefPlan(
   changes: readonly PlanLine[],
@@ -45,12 +54,9 @@ export function describeBriefPlan(
   // Only a first release adds a wallet.
   const isFirst = changes.some((one) => isAdded(one, 'wallet'))
   const news = changes.filter((one) => !isAdded(one, 'inspect'))
-  const shortened = isFirst ? shortenFirst(news) : replaceInitdataPin(news)
+  const shortened = isFirst ? shortenFirst(news) : replaceInitdataPin(news.flatMap(nameMount))
   const lines = nameImages(shortened, isDisclosed && !isFirst ? PUBLIC_MARK : '').map(nameAccess)
-  // What the host may do comes last, beside the warnings.
-  const sorted = lines.toSorted(
-    (a, b) => Number(a.subject === 'host') - Number(b.subject === 'host'),
-  )
+  const sorted = lines.toSorted((a, b) => ORDER.indexOf(a.subject) - ORDER.indexOf(b.subject))
   const heading = isDisclosed ? FIRST_DISCLOSED : FIRST_UNDISCLOSED
   return describePlan(sorted, approvals, { columns, ...(isFirst && { heading }) })
 }
@@ -61,11 +67,7 @@ const listContainers = (variables: readonly PlanLine[]): string =>
 function shortenFirst(changes: readonly PlanLine[]): PlanLine[] {
   const recipients = changes.filter(({ subject }) => subject === 'recipient')
   const own = recipients.length === 1 ? recipients[0]?.name : undefined
-  const markers = changes.filter(
-    (one) =>
-      one.name?.endsWith(VOLUME_MARKER) &&
-      withoutMark(one.detail).replace(/=\d+$/, '') === VOLUME_CDI_KIND,
-  )
+  const markers = changes.filter(isVolumeMarker)
   const isDefault = (change: PlanLine): boolean => {
     const { subject, name, detail = '' } = change
     if (subject === 'host')
@@ -91,6 +93,13 @@ function shortenFirst(changes: readonly PlanLine[]): PlanLine[] {
     if (one.subject === 'volume' && mounting) return [{ ...one, detail: `mounted in ${mounting}` }]
     return [{ ...one, detail: withoutMark(one.detail) }]
   })
+}
+
+/** A container's number changes with the order of the containers, which is no news. */
+function nameMount(line: PlanLine): PlanLine[] {
+  if (!isVolumeMarker(line)) return [line]
+  const detail = `mounted in ${listContainers([line])}`
+  return line.action === 'add' ? [{ subject: 'volume', action: 'add', detail }] : []
 }
 
 /** Every change of the pod changes this hash, so the hash is news only if no line names such a change. */

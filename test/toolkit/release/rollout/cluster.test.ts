@@ -182,9 +182,10 @@ test.each([
   ['a Service without a load balancer', [], serviceOf('app', { type: 'ClusterIP' }), []],
   ['a name that the host has made up', [], serviceOf('app; reboot'), []],
 ])('the Services to delete, with %s', async (_, services, live, names) => {
-  const { start, said } = await open([manifestOf('CronJob'), ...services], {
+  const job = manifestOf('Job', { spec: { ttlSecondsAfterFinished: 0 } })
+  const { start, said } = await open([job, ...services], {
     'get service/': { apiVersion: 'v1', kind: 'List', items: [live] },
-    'get cronjob': manifestOf('CronJob'),
+    'get Job/app': 'Error from server (NotFound): not found',
   })
   expect((await start()).status).toBe('applied')
   expect(said.join('\n').match(/(?<=kubectl delete service ).*(?= --context=test)/g) ?? []).toEqual(
