@@ -33,15 +33,16 @@ import { listUnanswered, markPrograms, type Unanswered } from './unanswered.ts'
 import { formatVariables, importDotenv, loadDotenv, readVariables } from './variables.ts'
 import { convertVolumes, mountsClaim } from './volumes.ts'
 import { MERGE_FIRST, parseYaml, SyntaxFault } from './yaml.ts'
+import { type Notice } from '../notices.ts'
 
 export type Conversion = {
   /** The Deployment's name. */
   name: string
   manifest: string
   /** One message for each way in which the pod differs from the Compose file. */
-  differences: string[]
+  differences: Notice[]
   /** Those of them that are printed whenever they apply, such as that the pod lacks a part of a file. */
-  lasting: string[]
+  lasting: Notice[]
   /** Those that the pod gets, and the other variables of `.env`. */
   secrets: NamedSecret[]
   hasExecProbes: boolean

@@ -14,6 +14,7 @@ import {
   type Versions,
 } from './merge.ts'
 import { listOf, podOf, withPod } from './objects.ts'
+import { type Notice, note } from '../notices.ts'
 
 const WORKLOAD = 'Deployment'
 /** Tells an init container from the others while both are in one list. */
@@ -75,7 +76,7 @@ export const shortenPath = (path: string): string =>
  * An edit of pod.yaml looks the same as a pod.yaml or a lock file of another commit. So each command
  * names the places where the pod does not get exactly what the Compose file says.
  */
-export function describeOverrides(path: string, ours: string, theirs: string): string[] {
+export function describeOverrides(path: string, ours: string, theirs: string): Notice[] {
   const { conflicts, added, kept } = mergeManifest({ base: undefined, ours, theirs })
   const paths = [
     ...conflicts.map((one) => one.path),
@@ -83,7 +84,7 @@ export function describeOverrides(path: string, ours: string, theirs: string): s
     ...kept.filter((one) => DECIDED.test(one)),
   ].map(shortenPath)
   return paths.length > 0
-    ? [`note: ${path} differs from the Compose file at ${paths.join(', ')}.`]
+    ? [note(`${path} differs from the Compose file at ${paths.join(', ')}.`)]
     : []
 }
 

@@ -5,6 +5,7 @@ import { readYaml } from '../../../policy/yaml/pod-yaml.ts'
 import { convertCompose } from '../../../toolkit/compose/convert.ts'
 import type { Entry, Project } from '../../../toolkit/compose/project.ts'
 import { variableOrigin } from '../../../toolkit/compose/sources.ts'
+import { formatNotice } from '../../../toolkit/notices.ts'
 
 type Files = Record<string, string | Uint8Array>
 type World = Partial<Project> & { images?: Record<string, ImageConfig> }
@@ -60,7 +61,15 @@ export function convert(...given: Parameters<typeof attempt>) {
       value === undefined || origins.includes(variableOrigin(name)) ? [] : [[name, value] as const],
     ),
   )
-  return { ...result, secrets, said: result.differences.join('\n'), object, pod, container, env }
+  return {
+    ...result,
+    secrets,
+    said: result.differences.map((one) => formatNotice(one)).join('\n'),
+    object,
+    pod,
+    container,
+    env,
+  }
 }
 
 /** A file with the one service `app`. */

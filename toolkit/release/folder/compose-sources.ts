@@ -2,7 +2,7 @@
 import { dirname, join, resolve } from 'node:path'
 import { parseUtf8 } from '../../../sdk/bytes.ts'
 import { isEigenxError, unlessRefused } from '../../../sdk/errors.ts'
-import { printable, printableLines } from '../../../sdk/node/printable.ts'
+import { printableLines } from '../../../sdk/node/printable.ts'
 import { shellWord } from '../../../sdk/node/shell.ts'
 import { isEnforced } from '../../chain/confirmations.ts'
 import { fingerprint } from '../../chain/release-info.ts'
@@ -29,6 +29,7 @@ import { readSettings, settingsPath } from '../../settings/settings.ts'
 import { fromHere, readEntry } from './compose-entries.ts'
 import { LOCK_FILE, readAppLock } from './compose-lock.ts'
 import { POD_FILE } from './folder.ts'
+import { type Notice, note, warning, tellUser } from '../../notices.ts'
 
 export const COMPOSE_FILE = { field: 'a Compose file', maxBytes: MAX_COMPOSE_BYTES }
 
@@ -190,33 +191,37 @@ export async function checkComposeSources(
   refuseChanged(app, changed)
   const { strict } = await readSettings(io, settingsPath(files.config))
   if (isEnforced('file-placeholders', { strict, optIns: [] })) refuseOutdated(app, sealed)
-  const lines = edited.map(
-    ({ file, secrets }) =>
-      `warning: ${file} differs from what is sealed, and the pod keeps the sealed state of ${secrets.join(', ')}. To seal the file, run "${formatInit(app)}".`,
+  const lines = edited.map(({ file, secrets }) =>
+    warning(
+      `${file} differs from what is sealed, and the pod keeps the sealed state of ${secrets.join(', ')}. To seal the file, run "${formatInit(app)}".`,
+    ),
   )
   const dotenv = usesDotenv(lock) ? [join(app.folder, lock.folder, DOTENV)] : []
-  if (unread.length + dotenv.length > 0)
+  const skipped = [...dotenv, ...unread]
+  if (skipped.length > 0)
     lines.push(
-      `note: not read, so the pod has them as they were last converted: ${[...dotenv, ...unread].join(', ')}.${dotenv.length > 0 ? ' To seal new values, run "eigenx-tee deploy --env-file FILE".' : ''}`,
+      note(
+        `${skipped.join(', ')} ${skipped.length > 1 ? 'were' : 'was'} not read, so the pod gets no edit of ${skipped.length > 1 ? 'them' : 'it'}.${dotenv.length > 0 ? ' For that, run "deploy --env-file FILE".' : ''}`,
+      ),
     )
   if (uncopied.length > 0) lines.push(describeUncopied(uncopied.join(', ')))
   if (otherLineEnds.length > 0)
     lines.push(
-      `warning: the pod has ${otherLineEnds.join(', ')} with other line ends than this checkout.`,
+      warning(`the pod has ${otherLineEnds.join(', ')} with other line ends than this checkout.`),
     )
   lines.push(...(isQuiet ? [] : await describeOtherFiles(io, app)))
-  if (!isQuiet) for (const line of lines) io.err(printable(line))
+  if (!isQuiet) for (const line of lines) tellUser(io, line)
   return [join(app.folder, LOCK_FILE), ...unchanged]
 }
 
 /** What pod.yaml and an override file say differently from the Compose file. */
-async function describeOtherFiles(io: Io, { folder, lock }: LockedApp): Promise<string[]> {
+async function describeOtherFiles(io: Io, { folder, lock }: LockedApp): Promise<Notice[]> {
   const path = join(folder, 'pod.yaml')
   // `release prepare` reports a manifest that cannot be read.
   const text = await readIfThere(io, path, POD_FILE).catch(() => undefined)
   const lines = (text && unlessRefused(() => describeOverrides(path, text, manifestOf(lock)))) || []
   for (const name of listOverrideFiles(lock.file).map((one) => join(folder, lock.folder, one)))
     if ((await readEntry(io, folder, name)).kind !== 'missing')
-      lines.push(`warning: ${name} was not read.`)
+      lines.push(warning(`${name} was not read.`))
   return lines
 }

@@ -12,6 +12,7 @@ import { readSettingsText, settingsPath } from '../../../settings/settings.ts'
 import { setTomlValue } from '../../../toml-edit.ts'
 import { DEFAULT_MANIFEST } from '../../prepare/deployment.ts'
 import { listTcpPorts } from '../../prepare/https-port.ts'
+import { type Notice, note, warning, tellUser } from '../../../notices.ts'
 
 const MAX_SHOWN = 200
 const MAX_LISTED = 50
@@ -36,7 +37,7 @@ export async function updateManifest(io: Io, update: Update): Promise<void> {
   if (manifest === undefined) return writeOutput(io, path, conversion.manifest)
   const base = lock && manifestOf(lock)
   const merged = mergeManifest({ base, ours: manifest, theirs: conversion.manifest })
-  const say = (line: string): void => io.err(printableLines(line))
+  const say = (notice: Notice): void => tellUser(io, notice)
   if (merged.conflicts.length > 0) {
     const lines = merged.conflicts.slice(0, MAX_LISTED).map((one) => describe(one, path, file))
     throw new UsageError(
@@ -50,21 +51,23 @@ export async function updateManifest(io: Io, update: Update): Promise<void> {
     )
   }
   if (lock === undefined && merged.kept.length > 0)
-    say(`note: only ${path} has these, and they stay: ${listPaths(merged.kept)}.`)
+    say(note(`only ${path} has these, and they stay: ${listPaths(merged.kept)}.`))
   if (lock === undefined && merged.added.length > 0)
-    say(`warning: ${path} lacked these, and gets them from ${file}: ${listPaths(merged.added)}.`)
+    say(warning(`${path} lacked these, and gets them from ${file}: ${listPaths(merged.added)}.`))
   for (const { ours, theirs } of merged.replacedImages)
     say(
       theirs === undefined
-        ? `warning: ${ours} leaves ${path} with its service. If you only renamed the service, pass that image to "deploy --image" again.`
-        : `note: ${file} has the new image ${theirs}, which replaces ${ours} in ${path}.`,
+        ? warning(
+            `${ours} leaves ${path} with its service. If you only renamed the service, pass that image to "deploy --image" again.`,
+          )
+        : note(`${file} has the new image ${theirs}, which replaces ${ours} in ${path}.`),
     )
   describeOverrides(path, merged.text, conversion.manifest).forEach(say)
   if (merged.text === manifest) return
   checkHttpsPort(update, [manifest, merged.text])
   await rewriteText(io, path, merged.text)
   // A dry run or a refused release writes nothing.
-  say(`The conversion of ${file} has changes for ${path}.`)
+  say({ level: 'detail', text: `The conversion of ${file} has changes for ${path}.` })
 }
 
 const listPaths = (paths: readonly string[]): string => paths.map(shortenPath).join(', ')
