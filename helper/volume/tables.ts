@@ -44,10 +44,14 @@ export function mke2fsArguments(device: string, sectors: number): string[] {
     ...`-q -F -t ext4 -b ${BLOCK_BYTES} -g ${GROUP_BLOCKS} -G ${FLEX_GROUPS} -I 256 -m 0`.split(
       ' ',
     ),
-    ...['-O', FEATURES],
-    ...['-E', 'nodiscard,lazy_itable_init=0,lazy_journal_init=0'],
-    ...['-N', `${inodes}`],
-    ...['-J', `size=${Math.min(MAX_JOURNAL_MIB, Math.max(MIN_JOURNAL_MIB, journalMiB))}`],
+    '-O',
+    FEATURES,
+    '-E',
+    'nodiscard,lazy_itable_init=0,lazy_journal_init=0',
+    '-N',
+    `${inodes}`,
+    '-J',
+    `size=${Math.min(MAX_JOURNAL_MIB, Math.max(MIN_JOURNAL_MIB, journalMiB))}`,
     device,
   ]
 }

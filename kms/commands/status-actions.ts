@@ -195,7 +195,10 @@ function describeProtocol(protocol: NonNullable<StatusReport['protocol']>): Rows
 export function findReshareProblems(protocol: NonNullable<StatusReport['protocol']>): string[] {
   const { stalled, late, removals, recovery } = protocol
   const names = [
-    ...['FAILING', 'members', 'unlisted', 'log'],
+    'FAILING',
+    'members',
+    'unlisted',
+    'log',
     ...(removals?.waiting ? ['removals'] : []),
     ...(recovery ? ['recovery'] : []),
   ]

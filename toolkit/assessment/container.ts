@@ -20,8 +20,20 @@ import { type Detail, type Review, reviewOf, uniqueLines } from './verdict.ts'
 const SYSTEM_FOLDERS = ['/bin', '/sbin', '/lib', '/lib64', '/etc', '/usr']
 /** What containerd grants if the manifest is silent. */
 export const DEFAULT_CAPABILITIES: readonly string[] = [
-  ...['AUDIT_WRITE', 'CHOWN', 'DAC_OVERRIDE', 'FOWNER', 'FSETID', 'KILL', 'MKNOD'],
-  ...['NET_BIND_SERVICE', 'NET_RAW', 'SETFCAP', 'SETGID', 'SETPCAP', 'SETUID', 'SYS_CHROOT'],
+  'AUDIT_WRITE',
+  'CHOWN',
+  'DAC_OVERRIDE',
+  'FOWNER',
+  'FSETID',
+  'KILL',
+  'MKNOD',
+  'NET_BIND_SERVICE',
+  'NET_RAW',
+  'SETFCAP',
+  'SETGID',
+  'SETPCAP',
+  'SETUID',
+  'SYS_CHROOT',
 ].map((name) => `CAP_${name}`)
 /** With three that servers often add. The agent also takes other spellings. */
 const PLAIN_CAPABILITIES = [

@@ -110,7 +110,13 @@ function provide(
 }
 
 const HEALTH_KEYS = [
-  ...['test', 'disable', 'interval', 'timeout', 'retries', 'start_period', 'start_interval'],
+  'test',
+  'disable',
+  'interval',
+  'timeout',
+  'retries',
+  'start_period',
+  'start_interval',
 ] as const
 
 /** @param isAwaited - A service waits until this one is healthy. @returns The startup probe. */

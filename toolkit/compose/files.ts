@@ -29,7 +29,14 @@ const INTO_IMAGE = 'Put it into the image.'
 const OR_PUBLIC =
   ' If the file holds no credential, list it under "configs", which makes it public.'
 const DEFINITION_KEYS = [
-  ...['file', 'content', 'environment', 'external', 'name', 'labels', 'driver', 'driver_opts'],
+  'file',
+  'content',
+  'environment',
+  'external',
+  'name',
+  'labels',
+  'driver',
+  'driver_opts',
   'template_driver',
 ] as const
 

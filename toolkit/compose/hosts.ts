@@ -6,12 +6,27 @@ import type { Node } from './yaml.ts'
 
 const LOOPBACK = '127.0.0.1'
 const NETWORK_KEYS = [
-  ...['name', 'driver', 'driver_opts', 'ipam', 'external', 'internal', 'enable_ipv4'],
-  ...['enable_ipv6', 'attachable', 'labels'],
+  'name',
+  'driver',
+  'driver_opts',
+  'ipam',
+  'external',
+  'internal',
+  'enable_ipv4',
+  'enable_ipv6',
+  'attachable',
+  'labels',
 ] as const
 const ATTACHMENT_KEYS = [
-  ...['aliases', 'ipv4_address', 'ipv6_address', 'link_local_ips', 'mac_address', 'driver_opts'],
-  ...['priority', 'gw_priority', 'interface_name'],
+  'aliases',
+  'ipv4_address',
+  'ipv6_address',
+  'link_local_ips',
+  'mac_address',
+  'driver_opts',
+  'priority',
+  'gw_priority',
+  'interface_name',
 ] as const
 
 /** @returns The pod's `hostAliases`. */

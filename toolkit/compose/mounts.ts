@@ -24,7 +24,15 @@ const DSTACK_SOCKET = /\/(?:dstack|tappd)\.sock$|^\/(?:var\/)?run\/dstack$/
 const ROFL_SOCKET = /\/rofl-appd\.sock$/
 const TIME_ZONE = /^\/(?:etc\/(?:localtime|timezone|TZ)$|usr\/share\/zoneinfo(?:\/|$))/
 const MOUNT_KEYS = [
-  ...['type', 'source', 'target', 'read_only', 'consistency', 'bind', 'volume', 'tmpfs', 'image'],
+  'type',
+  'source',
+  'target',
+  'read_only',
+  'consistency',
+  'bind',
+  'volume',
+  'tmpfs',
+  'image',
 ] as const
 const VOLUME_KEYS = ['name', 'driver', 'driver_opts', 'external', 'labels'] as const
 /** These concern only Docker's host, or are what a pod does anyway. */

@@ -14,7 +14,13 @@ type Mapping = { address: string; published: string; target: string; protocol: s
 const LOOPBACK = /^\[?(?:127\.|[0:]+ffff:(?:127\.|7f\w\w:)|[0:]+1\]?$|localhost$)/i
 const ANY_ADDRESS = /^(?:|0\.0\.0\.0|\[?::\]?)$/
 const PORT_KEYS = [
-  ...['target', 'published', 'host_ip', 'protocol', 'mode', 'name', 'app_protocol'],
+  'target',
+  'published',
+  'host_ip',
+  'protocol',
+  'mode',
+  'name',
+  'app_protocol',
 ] as const
 
 export function convertPorts(

@@ -128,8 +128,15 @@ export function addPodSettings(
 }
 
 const DEPLOY_KEYS = [
-  ...['replicas', 'resources', 'mode', 'endpoint_mode', 'labels', 'placement', 'restart_policy'],
-  ...['rollback_config', 'update_config'],
+  'replicas',
+  'resources',
+  'mode',
+  'endpoint_mode',
+  'labels',
+  'placement',
+  'restart_policy',
+  'rollback_config',
+  'update_config',
 ] as const
 
 /** @returns The container's `resources`. */

@@ -30,10 +30,27 @@ const Document = z.looseObject({
 /** Every member that OCI or Docker give the `config` object. */
 const SETTINGS: ReadonlySet<string> = new Set([
   ...Object.keys(Settings.shape),
-  ...['ExposedPorts', 'Labels', 'StopTimeout', 'ArgsEscaped', 'Healthcheck', 'Shell'],
-  ...['OnBuild', 'Image', 'Hostname', 'Domainname', 'MacAddress', 'NetworkDisabled', 'Tty'],
-  ...['AttachStdin', 'AttachStdout', 'AttachStderr', 'OpenStdin', 'StdinOnce'],
-  ...['Memory', 'MemorySwap', 'CpuShares'],
+  'ExposedPorts',
+  'Labels',
+  'StopTimeout',
+  'ArgsEscaped',
+  'Healthcheck',
+  'Shell',
+  'OnBuild',
+  'Image',
+  'Hostname',
+  'Domainname',
+  'MacAddress',
+  'NetworkDisabled',
+  'Tty',
+  'AttachStdin',
+  'AttachStdout',
+  'AttachStderr',
+  'OpenStdin',
+  'StdinOnce',
+  'Memory',
+  'MemorySwap',
+  'CpuShares',
 ])
 
 /**

@@ -70,7 +70,11 @@ async function spawnAnvil(options: AnvilOptions, host: string): Promise<Anvil> {
     name: 'anvil',
     command: options.binary ?? findAnvil(),
     args: [
-      ...[...ARGUMENTS, '--host', host, '--port', String(options.port ?? 0)],
+      ...ARGUMENTS,
+      '--host',
+      host,
+      '--port',
+      String(options.port ?? 0),
       ...(options.folder === undefined ? [] : ['--cache-path', options.folder]),
       ...(options.stateFile === undefined ? [] : ['--load-state', options.stateFile]),
       ...(options.blockTime === undefined
@@ -95,15 +99,23 @@ async function spawnAnvil(options: AnvilOptions, host: string): Promise<Anvil> {
 
 /** A block per transaction, until `evm_setIntervalMining` says otherwise. */
 const ARGUMENTS = [
-  ...['--color', 'never'],
+  '--color',
+  'never',
   // By default any website may call it.
   '--no-cors',
   // Pinned, because the binary's default changes with its version.
-  ...['--chain-id', '31337', '--hardfork', 'prague', '--gas-limit', '30000000'],
+  '--chain-id',
+  '31337',
+  '--hardfork',
+  'prague',
+  '--gas-limit',
+  '30000000',
   // The finalized block is two epochs behind the head, and the safe block one.
-  ...['--slots-in-an-epoch', '1'],
+  '--slots-in-an-epoch',
+  '1',
   // Transactions of one block stay in the order of their arrival, so that tests can compose blocks.
-  ...['--order', 'fifo'],
+  '--order',
+  'fifo',
 ]
 
 /** Names of the npm packages use Go's words for the architectures. */

@@ -126,8 +126,15 @@ async function startPod(
     command: process.execPath,
     // Several devnets run side by side, so the broker is not where cdh.toml says.
     args: [
-      ...[input.cliPath, 'helper', 'serve', '--kbs', '0'],
-      ...['--initdata', initdataPath, '--socket', socketPath],
+      input.cliPath,
+      'helper',
+      'serve',
+      '--kbs',
+      '0',
+      '--initdata',
+      initdataPath,
+      '--socket',
+      socketPath,
       ...options.flags,
       ...(options.port === undefined ? [] : ['--port', String(options.port)]),
       // The simulator runs no containers, so there is nothing to guard. Earlier helpers lack the flag.

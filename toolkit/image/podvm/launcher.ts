@@ -56,8 +56,16 @@ export const ADAPTOR_UNITS: readonly string[] = [
 /** What a peer pod needs, as shell patterns. */
 export const ALLOWED_UNITS: readonly string[] = [
   ...ADAPTOR_UNITS.map((name) => `${name}.*`),
-  ...['netns@*', 'setup-nat-for-imds.service', 'azure-ready.service', 'afterburn-checkin.service'],
-  ...['initrd-*', 'eigenx-*', 'dbus.*', 'dbus-broker.*', 'modprobe@*', 'kmod-static-nodes.service'],
+  'netns@*',
+  'setup-nat-for-imds.service',
+  'azure-ready.service',
+  'afterburn-checkin.service',
+  'initrd-*',
+  'eigenx-*',
+  'dbus.*',
+  'dbus-broker.*',
+  'modprobe@*',
+  'kmod-static-nodes.service',
   ...[
     'tmp.mount',
     'run-lock.mount',
