@@ -77,10 +77,7 @@ const DIFFERENCES = {
     ),
   'no-health': (names) =>
     note(`nothing waits for the health check of ${names}, so the pod does not run it.`),
-  restart: (names) =>
-    result(
-      `The pod restarts ${names} after every exit. For a job that runs once, see ${COMPOSE_GUIDE}.`,
-    ),
+  restart: (names) => note(`the pod restarts ${names} after every exit. ${RUN_ONCE}`),
   profiles: (names) =>
     note(
       `left out, because COMPOSE_PROFILES in .env names no profile of theirs, or they have no replica: ${names}.`,

@@ -199,7 +199,7 @@ describe('a command that does not convert', () => {
   it('prepares what is committed, and lists what it has not read', async () => {
     const app = await job()
     expect(await app.run(PREPARE)).toMatch(
-      /not read.*\.env, app\.env, conf\/tls\.key, session\.txt/,
+      /\.env, app\.env, conf\/tls\.key, session\.txt were not read/,
     )
     expect(app.pod().db?.POSTGRES_PASSWORD).toBe('example-first')
     expect(app.text('release/sources.json')).toMatch(/\.\.\/compose\.yaml.*\.\.\/list\.txt/s)

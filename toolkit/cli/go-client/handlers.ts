@@ -22,13 +22,14 @@ import { systemReason } from '../../io.ts'
 import { requestAppKey } from './app-key.ts'
 import type { CLIENT_COMMANDS } from './flags.ts'
 import { type Connection, readOperators } from './operators.ts'
+import { noteUser, warnUser } from '../../notices.ts'
 
 type Options<Name extends keyof typeof CLIENT_COMMANDS> = Given<
   (typeof CLIENT_COMMANDS)[Name]['flags']
 > & { 'app-id': string }
 
 const CIPHERTEXT = { field: '--encrypted-data', maxBytes: 2 * (MAX_IBE_PLAINTEXT_BYTES + 4096) }
-const OUTPUT_NOTE = 'note: output file written with mode 0600 (owner read/write only)'
+const OUTPUT_NOTE = 'output file written with mode 0600 (owner read/write only)'
 
 export async function encrypt(
   terminal: Terminal,
@@ -84,8 +85,9 @@ export async function getPubkey(
 function checkAppId(terminal: Terminal, appId: string): void {
   if (appId === '') throw usage('app ID is required')
   if (/^0x[0-9a-f]{40}$/i.test(appId) && appId !== appId.toLowerCase())
-    terminal.err(
-      'note: the app ID has capitals; pods that use the lower-case form have another key',
+    noteUser(
+      terminal,
+      'the app ID has capitals; pods that use the lower-case form have another key',
     )
 }
 
@@ -99,13 +101,13 @@ async function readAdminKey(
 ): Promise<Uint8Array | undefined> {
   const { attestation = '', 'ecdsa-private-key': hex, 'ecdsa-private-key-file': file } = options
   if (attestation === '') {
-    if (hex || file) terminal.err('warning: the ECDSA key is not used without --attestation ecdsa')
+    if (hex || file) warnUser(terminal, 'the ECDSA key is not used without --attestation ecdsa')
     return undefined
   }
   if (attestation !== 'ecdsa')
     throw usage('unsupported --attestation: supported values are "" (none) and "ecdsa"')
   if (hex && file)
-    terminal.err('warning: --ecdsa-private-key-file is not used beside --ecdsa-private-key')
+    warnUser(terminal, '--ecdsa-private-key-file is not used beside --ecdsa-private-key')
   if (hex) return parsePrivateKey('ecdsa-private-key', hex)
   if (!file)
     throw usage(
@@ -117,7 +119,7 @@ async function readAdminKey(
   const key = await readKeyFile(file, {
     what: 'the ECDSA private key',
     field: '--ecdsa-private-key-file',
-    onExposed: () => terminal.err(`warning: ${file} is readable by others: run chmod 600 on it`),
+    onExposed: () => warnUser(terminal, `${file} is readable by others: run chmod 600 on it`),
   })
   return parsePrivateKey('ecdsa-private-key-file', toHex(key))
 }
@@ -152,7 +154,7 @@ async function deliver(
   const path = resolve(output)
   await writePrivateFile(path, content).catch(asUsage(`failed to write to file ${path}`))
   terminal.out(`✅ ${what} data written to: ${path}`)
-  terminal.err(OUTPUT_NOTE)
+  noteUser(terminal, OUTPUT_NOTE)
 }
 
 const asUsage =

@@ -23,6 +23,7 @@ import { G2_BYTES, thresholdOf } from '../../../sdk/crypto/bls.ts'
 import { EigenxError, isEigenxError, refusalAsNothing } from '../../../sdk/errors.ts'
 import { requestWithRetry } from '../../../sdk/http/retry.ts'
 import type { CLIENT_FLAGS } from './flags.ts'
+import { noteUser } from '../../notices.ts'
 
 export type Connection = Given<typeof CLIENT_FLAGS>
 /** `isGo`: its operators run eigenx-kms-go. */
@@ -63,7 +64,7 @@ export async function readOperators(terminal: Terminal, given: Connection): Prom
     if (pin !== undefined && !equalBytes(pin, operators.masterPublicKey))
       throw new EigenxError('KEY_MISMATCH', 'the operators’ key is not --master-public-key', {})
     if (certified === undefined && pin === undefined)
-      terminal.err('note: no key in the EpochLog; using the one that the operators agree on')
+      noteUser(terminal, 'no key in the EpochLog; using the one that the operators agree on')
     return operators
   } finally {
     reader.close()

@@ -2,7 +2,7 @@
 import { dirname, join, resolve } from 'node:path'
 import { parseUtf8 } from '../../../sdk/bytes.ts'
 import { isEigenxError, unlessRefused } from '../../../sdk/errors.ts'
-import { printableLines } from '../../../sdk/node/printable.ts'
+import { printable, printableLines } from '../../../sdk/node/printable.ts'
 import { shellWord } from '../../../sdk/node/shell.ts'
 import { isEnforced } from '../../chain/confirmations.ts'
 import { fingerprint } from '../../chain/release-info.ts'
