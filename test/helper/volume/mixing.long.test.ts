@@ -6,6 +6,7 @@ import { execFileSync } from 'node:child_process'
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { Readable } from 'node:stream'
 import { buffer, text } from 'node:stream/consumers'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { readEnvironment } from '../../../sdk/environment.ts'
@@ -92,14 +93,18 @@ describe.skipIf(!canMount && !readEnvironment('CI'))('a host that mixes blocks',
     expect(hostDownloads.includes('admin = owner')).toBe(false)
     expect(appReads).toEqual(own)
     const refusal = { code: 'CIPHERTEXT_INVALID' }
-    await expect(text(storage.decrypt('users/1', appReads))).rejects.toMatchObject(refusal)
-    await expect(text(storage.decrypt('users/2', value))).rejects.toMatchObject(refusal)
+    await expect(text(storage.decrypt('users/1', Readable.from([appReads])))).rejects.toMatchObject(
+      refusal,
+    )
+    await expect(text(storage.decrypt('users/2', Readable.from([value])))).rejects.toMatchObject(
+      refusal,
+    )
   })
 
   test('replaces a value of the SDK’s storage with an older or a clone’s value of the same name', async () => {
     const storage = await storageWith(0)
     const seal = (value: string) => buffer(storage.encrypt('balance', value))
     const { appReads } = mix(await seal('000'), await seal('100'))
-    expect(await text(storage.decrypt('balance', appReads))).toBe('100')
+    expect(await text(storage.decrypt('balance', Readable.from([appReads])))).toBe('100')
   })
 })
