@@ -163,7 +163,7 @@ describe.runIf(hasTools)('the page on an app’s data', { timeout: TIMEOUT_MS },
 
   test('restores every row and file into a new claim', async () => {
     await follow(restore.slice(0, 2))
-    expect(existsSync(onNode(cluster, `${claimFolder('my-app-data-2')}/plain/data/db`))).toBe(true)
+    expect(existsSync(onNode(cluster, `${claimFolder('my-app-data-2')}.plain/data/db`))).toBe(true)
     await expect(sql('table users')).rejects.toThrow('does not exist')
     expect(await load(dumps[0])).toContain('is restored')
     expect(data.rows).toHaveLength(ROWS)

@@ -1,7 +1,7 @@
 /**
  * Peer pods without a VM. The helper, the container guard with its packet filter and encrypted logs, and
  * the code for the volume's folders are real. Stand-ins replace Kata, the CDH and the TEE. The disk is a
- * plain folder in the disk server's claim. Nothing enforces the agent policy: `denials` evaluates it.
+ * plain folder beside the disk server's claim. Nothing enforces the agent policy: `denials` evaluates it.
  * @module
  */
 import { mkdir, readFile, writeFile } from 'node:fs/promises'
@@ -95,7 +95,7 @@ async function boot(
   const server = `statefulset/${volume.server.name}`
   const claim = await cluster.kubectl('get', server, '-o', 'jsonpath={.spec..claimName}')
   const program = [process.execPath, join(folderOf(cluster), 'volume.mjs')]
-  const disk = `${claimFolder(claim)}/plain`
+  const disk = `${claimFolder(claim)}.plain`
   const cdi = await cluster.runOnNode([...program, JSON.stringify(volume), disk])
   await writeFile(join(pod, 'cdi.json'), cdi)
 }
