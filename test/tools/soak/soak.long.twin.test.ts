@@ -168,6 +168,7 @@ describe('a failure', () => {
       compared: 0,
       unseen: 0,
       served: 0,
+      uselessCopies: 0,
       virtualSeconds: 0,
       events: new Map(),
       faults: new Map(),
