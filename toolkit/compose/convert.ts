@@ -68,8 +68,15 @@ const NOTHING_EARLIER: Earlier = {
   mayPublish: true,
 }
 const TOP_KEYS = [
-  ...['version', 'name', 'services', 'networks', 'volumes', 'configs', 'secrets'],
-  ...['include', 'models'],
+  'version',
+  'name',
+  'services',
+  'networks',
+  'volumes',
+  'configs',
+  'secrets',
+  'include',
+  'models',
 ] as const
 /** Compressed bytes that a pod's own settings can add to the smallest pod's user data on AWS, in the short form. */
 const AWS_ROOM = 10_000
