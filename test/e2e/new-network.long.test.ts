@@ -189,7 +189,7 @@ test('a team’s operator leaves without its account’s key', {
   timeout: DEVNET_START_MS,
 }, async () => {
   const { address, folder } = team[3] ?? expect.fail()
-  // In place of a fifth operator, who would join first.
+  // This setting and --force below stand in for a fifth operator, who would join first.
   await must(second, 'network update --set development.few_operators=true')
   await must(second, `network members --remove ${address}`)
   adoptMembers('network.toml')
@@ -199,7 +199,7 @@ test('a team’s operator leaves without its account’s key', {
   expect(
     await leave({ config, hours: '1', force: false, takeBack: false, check: false }),
   ).toContain('is active without this operator')
-  await must(second, `network remove ${address}`)
+  await must(second, `network remove ${address} --force`)
   await expect
     .poll(() => must(second, 'network status'), { timeout: 60_000, interval: 1000 })
     .not.toContain(address)

@@ -409,6 +409,8 @@ describe('a team with --account-key', () => {
     const [old = expect.fail()] = operatorsOf(project)
     await callNode(anvil.url, 'anvil_setBalance', [old.address, '0xde0b6b3a7640000'])
     const line = `network replace ${old.address} --force --fund 0.05 ${ACCOUNTS}`
+    const batch = await project.run(`${line} --from ${devAddress(0)}`)
+    expect(JSON.parse(batch.text).transactions).toHaveLength(3)
     // So dear a transfer stops the command between the registration and the signing key's funding.
     const estimate = vi.spyOn(poster, 'readGasEstimate').mockResolvedValue(10n ** 18n)
     const stopped = await project.run(line).finally(() => estimate.mockRestore())
