@@ -158,7 +158,7 @@ const DIFFERENCES = {
     ),
   'image-volume-unfit': (paths) =>
     warning(
-      `each restart loses the data in the image’s VOLUME ${paths}, where this pod cannot mount its volume: docs/how-to/compose.md#data-that-compose-keeps`,
+      `each restart loses the unmounted data in the image’s VOLUME ${paths}, which has a mount inside or does not suit your hosts. See docs/how-to/compose.md#data-that-compose-keeps`,
     ),
   'hostname-not-strict': (names) =>
     warning(
@@ -247,6 +247,7 @@ export const LASTING: readonly Difference[] = [
   'not-copied',
   'hostname-not-strict',
   'hostname-lost',
+  'image-volume-unfit',
   'placeholder-unset',
   'literal-placeholder',
   'tolerated',

@@ -10,7 +10,7 @@ import { isBelow } from './sources.ts'
 
 export type ReadImage = { config: ImageConfig | undefined }
 
-export type Layout = {
+type Layout = {
   /** By the service's name. */
   mounts: Map<string, Mount[]>
   /** Each mount's folder of the persistent volume, if the mount holds data. */
@@ -44,9 +44,8 @@ export function addImageVolumes(images: ReadonlyMap<Service, ReadImage>, layout:
     for (const path of volumes) {
       if (isCovered(path)) continue
       const mount = toMount(service, path)
-      const fits = canMount(service, path, volumes, layout) && hasRoom(service, images, layout)
-      if (wasKept(service, mount) || (fits && isFirstSeen(service, path, mounts))) {
-        placeInnerFolders(service, mount, layout)
+      const fits = canMount(path, volumes, mounts) && hasRoom(service, images, layout)
+      if (wasKept(service, mount) || (fits && isFirstSeen(service, path))) {
         add(mount)
         kept.push(`${container}:${path}`)
       } else if (role !== 'init' && !listOwnPaths(service).includes(path))
@@ -65,6 +64,7 @@ const toMount = (service: Service, target: string): VolumeMount => ({
   node: service.node,
   target,
   isReadOnly: false,
+  isOfImage: true,
   source: { kind: 'volume', folder: anonymousFolder(service, target) },
 })
 
@@ -113,7 +113,7 @@ function wasKept({ reader, container }: Service, { target, source }: VolumeMount
 }
 
 /** An existing app gets a folder only for a new service or a newly pushed image, and never over another mount. */
-function isFirstSeen(service: Service, target: string, mounts: readonly Mount[]): boolean {
+function isFirstSeen(service: Service, target: string): boolean {
   const { reader, container, role } = service
   const { isNew, earlier } = reader.project
   if (!reader.enforces('compose-data')) return false
@@ -121,7 +121,6 @@ function isFirstSeen(service: Service, target: string, mounts: readonly Mount[])
   // A job that is added for one deployment could not be removed again without --remove-volume.
   if (role === 'init' || earlier?.pod?.settled.includes(container) !== false) return false
   return [
-    ...mounts.map((one) => one.target),
     ...listPaths(
       service,
       earlier.mounts.map(({ id }) => id),
@@ -133,51 +132,12 @@ function isFirstSeen(service: Service, target: string, mounts: readonly Mount[])
 const overlap = (one: string, other: string): boolean =>
   one === other || isBelow(one, other) || isBelow(other, one)
 
-/** The guest mounts nothing inside the volume. Only a data folder can do without its mount. */
-function canMount(
-  { name }: Service,
-  target: string,
-  volumes: readonly string[],
-  { mounts, folders }: Layout,
-): boolean {
-  if (isUnmountable(target) || /\p{Cc}/u.test(target)) return false
-  if (volumes.some((path) => isBelow(path, target))) return false
-  const own = mounts.get(name) ?? []
-  return own.every((mount) => {
-    if (isBelow(target, mount.target)) return mount.source.kind === 'memory'
-    if (!isBelow(mount.target, target)) return true
-    return !mount.isReadOnly && isMovable(mount, own, folders)
-  })
-}
-
-/** Whether the folder is still in its usual place, and only other services share it, as a whole. */
-function isMovable(mount: Mount, own: readonly Mount[], folders: Layout['folders']): boolean {
-  const folder = folders.get(mount)
-  if (!('folder' in mount.source) || folder !== mount.source.folder) return false
-  return [...folders].every(
-    ([one, other]) =>
-      one === mount ||
-      !other ||
-      !overlap(other, folder) ||
-      (other === folder && !own.includes(one)),
-  )
-}
-
-/** A data folder inside a VOLUME is a subfolder of it, also for the other services that mount it. */
-function placeInnerFolders(
-  { name, reader }: Service,
-  outer: VolumeMount,
-  { mounts, folders }: Layout,
-): void {
-  const own = mounts.get(name) ?? []
-  for (const mount of own.filter(({ target }) => isBelow(target, outer.target))) {
-    const folder = folders.get(mount)
-    const hasData = reader.project.earlier?.mounts.some(({ subPath }) => subPath === folder)
-    if (hasData || !isMovable(mount, own, folders)) continue
-    const place = outer.source.folder + mount.target.slice(outer.target.length)
-    for (const [one, other] of folders) if (other === folder) folders.set(one, place)
-  }
-}
+/** The guest mounts nothing inside the volume. A volume that the user has written keeps its own folder. */
+const canMount = (target: string, volumes: readonly string[], mounts: readonly Mount[]): boolean =>
+  !isUnmountable(target) &&
+  !/\p{Cc}/u.test(target) &&
+  ![...volumes, ...mounts.map((one) => one.target)].some((path) => isBelow(path, target)) &&
+  mounts.every((one) => one.source.kind === 'memory' || !isBelow(target, one.target))
 
 /** Your own hosts give the volume to one main container, which may be the HTTPS sidecar. */
 function hasRoom(

@@ -14,7 +14,14 @@ export type Source =
   | { kind: 'memory'; name: string; size: string | undefined }
   | { kind: 'config' | 'secret'; definition: Node; mode: number }
 
-export type Mount = { node: Node; target: string; isReadOnly: boolean; source: Source }
+export type Mount = {
+  node: Node
+  target: string
+  isReadOnly: boolean
+  source: Source
+  /** An image's VOLUME, which the Compose file does not name. */
+  isOfImage?: true
+}
 export type Definitions = Fields<'volumes' | 'configs' | 'secrets'>
 
 export const CLAIM_VOLUME = 'data'

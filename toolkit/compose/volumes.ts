@@ -143,7 +143,7 @@ function nest(
       folder !== undefined &&
       (`${folder}/`.startsWith(`${own}/`) || own?.startsWith(`${folder}/`)),
   )
-  if (own !== undefined && !outer.isReadOnly && (isInPlace || !isShared))
+  if (own !== undefined && !outer.isReadOnly && !outer.isOfImage && (isInPlace || !isShared))
     reader.differ('nested', `${reader.service}:${show(mount.target)}`)
   else
     reader.refuse(

@@ -115,13 +115,7 @@ describe('an image’s VOLUME', () => {
     ['alone', { app: BLOG }, [KEPT], false],
     ['with a mount', { app: { ...BLOG, volumes: ['data:/www'] } }, ['data'], false],
     ['with a tmpfs', { app: { ...BLOG, tmpfs: '/www' } }, [], false],
-    ['around a volume', { app: { ...BLOG, volumes: ['data:/www/a'] } }, [KEPT], false],
-    [
-      'around a shared volume',
-      { app: { ...BLOG, volumes: ['data:/www/a'] }, b: DATA },
-      [KEPT],
-      false,
-    ],
+    ['around a volume', { app: { ...BLOG, volumes: ['data:/www/a'] } }, ['data'], true],
     [
       'around a file',
       { app: { ...BLOG, configs: [{ source: 'ini', target: '/www/a' }] } },
@@ -161,24 +155,18 @@ describe('an image’s VOLUME', () => {
     }
   })
 
-  test('is shared with later services, as is a named volume inside it', async () => {
-    const blog = { ...BLOG, volumes: ['data:/www/a'] }
-    const app = await existing({ app: blog, old: {} })
+  test('is shared with later services', async () => {
+    const app = await existing({ app: BLOG, old: {} })
     const depends_on = { job: { condition: 'service_completed_successfully' } }
     const heir = { volumes_from: ['app'] }
-    await app.change({ shell: { ...DATA, depends_on }, app: blog, old: heir, job: heir })
-    const whole = { '/www': `volume ${KEPT}` }
-    expect(app.pod()).toMatchObject({
-      app: whole,
-      old: whole,
-      job: whole,
-      shell: { '/named': `volume ${KEPT}/a` },
-    })
+    await app.change({ app: BLOG, old: { ...heir, depends_on }, job: heir })
+    const kept = { '/www': `volume ${KEPT}` }
+    expect(app.pod()).toMatchObject({ app: kept, old: kept, job: kept })
   })
 
-  test('takes in no volume that has data', async () => {
-    const app = await existing({ app: BLOG, other: DATA })
-    const change = app.change({ app: { ...BLOG, volumes: ['data:/www/a'] }, other: DATA })
+  test('takes in no named volume', async () => {
+    const app = await existing({ app: { ...BLOG, ...DATA } })
+    const change = app.change({ app: { ...BLOG, volumes: ['data:/www/a'] } })
     await expect(change).rejects.toThrow('lies inside the volume')
   })
 
