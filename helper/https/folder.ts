@@ -1,24 +1,34 @@
 /** The certificate store on the pod's volume. The entries are authenticated and hold no secret. @module */
 import { createHash } from 'node:crypto'
-import { open, readFile, rename, writeFile } from 'node:fs/promises'
+import { constants } from 'node:fs'
+import { open, rename, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import { text } from 'node:stream/consumers'
 import type { CertificateStore } from '../../sdk/tls.ts'
 import { type Log, messageOf } from './log.ts'
 
 const RETRY_MS = 60_000
+const MAX_ENTRY_BYTES = 1024 * 1024
+
+/** The host can forge the volume's files, so an entry may be a link, a FIFO or endless. */
+async function readEntry(path: string): Promise<string> {
+  const file = await open(path, constants.O_NOFOLLOW | constants.O_NONBLOCK)
+  return await text(file.createReadStream({ end: MAX_ENTRY_BYTES - 1 }))
+}
 
 export function openFolder(folder: string): CertificateStore {
   /** A file name has at most 255 bytes, and a domain 253. */
   const locate = (name: string) => join(folder, createHash('sha256').update(name).digest('hex'))
   return {
     get: (name) =>
-      readFile(locate(name), 'utf8').catch((error: NodeJS.ErrnoException) => {
-        if (error.code !== 'ENOENT') throw error
+      readEntry(locate(name)).catch((error: NodeJS.ErrnoException) => {
+        if (error.code !== 'ENOENT' && error.code !== 'ELOOP') throw error
         return undefined
       }),
     async set(name, value) {
       const draft = `${locate(name)}.new`
-      await writeFile(draft, value, { flush: true })
+      await rm(draft, { force: true })
+      await writeFile(draft, value, { flag: 'wx', flush: true })
       await rename(draft, locate(name))
       // A podVM can end at any moment, and a lost certificate costs another order.
       const handle = await open(folder)

@@ -13,12 +13,12 @@ export const MOUNT_POINT = `${VOLUME_FOLDER}/mount`
 export const DATA_FOLDER = `${MOUNT_POINT}/data`
 
 /**
- * A tmpfs covers this folder, which every volume has and no container sees. So mount points need no
- * room on the volume, and yet exist only while the volume is mounted.
+ * A tmpfs, so that the mount points exist only while the volume is open. It lies beside the volume, so
+ * that the agent resolves no name that the host could forge.
  */
-export const BOUND_FOLDERS = `${MOUNT_POINT}/lost+found`
+export const BOUND_FOLDERS = `${VOLUME_FOLDER}/bound`
 
-/** Where the mount with this position in `volume.mounts` has its `sub_path` bound. */
+/** Where the mount with this position in `volume.mounts` has its folder bound. */
 export const boundFolder = (index: number): string => `${BOUND_FOLDERS}/${index}`
 
 /** A hook inherits no environment, and by default is killed after 10 seconds. */
@@ -48,8 +48,8 @@ export function describeCdi({ mounts, server }: Pick<VolumeConfig, 'mounts' | 's
       mounts: mounts
         .map((mount, index) => ({ ...mount, index }))
         .filter(({ container }) => container === number)
-        .map(({ path, readOnly, subPath, index }) => ({
-          hostPath: subPath === undefined ? DATA_FOLDER : boundFolder(index),
+        .map(({ path, readOnly, index }) => ({
+          hostPath: boundFolder(index),
           containerPath: path,
           type: 'bind',
           options: ['rbind', 'nosuid', 'nodev', ...(readOnly ? ['ro'] : [])],

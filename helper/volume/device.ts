@@ -5,7 +5,7 @@ import { dirname } from 'node:path'
 import { isZero } from '../../sdk/bytes.ts'
 import { replaceFile } from '../../sdk/node/files.ts'
 import type { VolumeConfig } from '../config/volume.ts'
-import { describeCdi, MOUNT_POINT } from './cdi.ts'
+import { BOUND_FOLDERS, describeCdi, MOUNT_POINT } from './cdi.ts'
 import type { Disk } from './choose.ts'
 import {
   CRYPT_NAME,
@@ -93,6 +93,7 @@ export async function openVolume(
 /** Undoes as much of `openVolume` as was done. @returns `false` while a container holds the mount. */
 export async function closeVolume({ published } = LOCAL_DISKS): Promise<boolean> {
   await rm(published, { force: true })
+  if (isMounted(BOUND_FOLDERS)) await runProgram('umount', ['-n', '-l', BOUND_FOLDERS])
   if (isMounted()) {
     // As in the hook, which this may overtake. It fails if the disk is gone or a file is open.
     await runProgram('mount', ['-n', '-o', 'remount,ro', MOUNT_POINT]).catch(() => undefined)

@@ -57,8 +57,8 @@ export function countErrors(plaintext: string): number {
   return Number(readText(`/sys/fs/ext4/${plaintext}/errors_count`))
 }
 
-export function isMounted(): boolean {
-  return readFileSync('/proc/self/mounts', 'latin1').includes(` ${MOUNT_POINT} `)
+export function isMounted(path: string = MOUNT_POINT): boolean {
+  return readFileSync('/proc/self/mounts', 'latin1').includes(` ${path} `)
 }
 
 /** @returns The kernel's name of a device-mapper device, such as `dm-0`. */

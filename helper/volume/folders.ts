@@ -1,13 +1,16 @@
 /**
  * Prepares the folders that containers mount. No container runs on the volume meanwhile. Every call is
  * asynchronous, because a peer pod's disk can wait for this process to reconnect it.
+ *
+ * A host that mixes blocks can turn any name on the volume into a link to the guest's own files, even
+ * after a check. So each folder is opened without following a link, and then used only by its descriptor.
  * @module
  */
+import { constants } from 'node:fs'
 import {
-  chmod,
-  chown,
-  lstat,
+  type FileHandle,
   mkdir,
+  open,
   readFile,
   realpath,
   rename,
@@ -24,32 +27,44 @@ import { VolumeError } from './status.ts'
 /** Outside the containers' reach. */
 const DRAFT = `${DATA_FOLDER}.new`
 
+const pathOf = ({ fd }: FileHandle): string => `/proc/${process.pid}/fd/${fd}`
+
 export async function prepareFolders({ uid, gid, mounts }: VolumeConfig): Promise<void> {
-  if (!(await ensureFolder(DATA_FOLDER, uid, gid)))
-    throw new Error('its data folder is not a folder')
-  if (mounts.every(({ subPath }) => subPath === undefined)) return
-  await mkdir(BOUND_FOLDERS, { recursive: true })
-  await runProgram('mount', ['-n', '-t', 'tmpfs', '-o', 'mode=700', 'tmpfs', BOUND_FOLDERS])
   const ownerOf = (subPath: string): number =>
     mounts.find((one) => one.subPath === subPath && one.uid !== undefined)?.uid ?? uid
-  for (const [index, { subPath }] of mounts.entries()) {
-    if (subPath === undefined) continue
-    const steps = subPath.split('/')
-    for (const part of steps.map((_, at) => steps.slice(0, at + 1).join('/')))
-      if (!(await ensureFolder(`${DATA_FOLDER}/${part}`, ownerOf(part), gid)))
-        throw new VolumeError('bad-folder', `${part} on the volume is a file or a link`)
-    // A container that has the parent folder could later put a link in this one's place.
-    await mkdir(boundFolder(index), { recursive: true })
-    await runProgram('mount', ['-n', '--bind', `${DATA_FOLDER}/${subPath}`, boundFolder(index)])
+  const data = await ensureFolder(DATA_FOLDER, uid, gid)
+  const opened = [data]
+  try {
+    await mkdir(BOUND_FOLDERS, { recursive: true })
+    await runProgram('mount', ['-n', '-t', 'tmpfs', '-o', 'mode=700', 'tmpfs', BOUND_FOLDERS])
+    for (const [index, { subPath }] of mounts.entries()) {
+      const steps = subPath?.split('/') ?? []
+      let folder = data
+      for (const [at, name] of steps.entries()) {
+        const owner = ownerOf(steps.slice(0, at + 1).join('/'))
+        folder = await ensureFolder(`${pathOf(folder)}/${name}`, owner, gid)
+        opened.push(folder)
+      }
+      const target = boundFolder(index)
+      await mkdir(target, { recursive: true })
+      await runProgram('mount', ['-n', '--no-canonicalize', '--bind', pathOf(folder), target])
+    }
+  } finally {
+    await Promise.all(opened.map((folder) => folder.close()))
   }
 }
 
-/**
- * @returns `false` for a file or a link. The agent would follow a link into the guest's own files.
- */
-async function ensureFolder(path: string, uid: number, gid: number): Promise<boolean> {
+/** @param path - Only its last name lies on the volume. @throws VolumeError for a file or a link */
+function openFolder(path: string): Promise<FileHandle> {
+  return open(path, constants.O_DIRECTORY | constants.O_NOFOLLOW).catch((error) => {
+    if (errorCode(error) !== 'ENOTDIR') throw error
+    throw new VolumeError('bad-folder', `${basename(path)} on the volume is a file or a link`)
+  })
+}
+
+async function ensureFolder(path: string, uid: number, gid: number): Promise<FileHandle> {
   try {
-    return (await lstat(path)).isDirectory()
+    return await openFolder(path)
   } catch (error) {
     if (errorCode(error) !== 'ENOENT') throw error
   }
@@ -58,7 +73,7 @@ async function ensureFolder(path: string, uid: number, gid: number): Promise<boo
     if (errorCode(error) !== 'ENOSPC') throw error
     return withReserve(create)
   })
-  return true
+  return await openFolder(path)
 }
 
 /** The rename keeps a crash from leaving the folder without its owner. */
@@ -67,8 +82,13 @@ async function createFolder(path: string, uid: number, gid: number): Promise<voi
   await mkdir(DRAFT).catch((error) => {
     if (errorCode(error) !== 'EEXIST') throw error
   })
-  await chown(DRAFT, uid, gid)
-  await chmod(DRAFT, 0o2775)
+  const draft = await openFolder(DRAFT)
+  try {
+    await draft.chown(uid, gid)
+    await draft.chmod(0o2775)
+  } finally {
+    await draft.close()
+  }
   await rename(DRAFT, path)
 }
 

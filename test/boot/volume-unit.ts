@@ -1,6 +1,6 @@
 /** Reads and interrupts the volume's unit in a running guest. @module */
 import { VOLUME_FOLDER } from '../../helper/containers/paths.ts'
-import { MOUNT_POINT } from '../../helper/volume/cdi.ts'
+import { BOUND_FOLDERS, MOUNT_POINT } from '../../helper/volume/cdi.ts'
 import { type OpenStatus, STATUS_FILE } from '../../helper/volume/status.ts'
 import { IMAGE } from './container.ts'
 import type { Shell } from './shell.ts'
@@ -19,6 +19,7 @@ for group in /sys/fs/cgroup/container-*; do [ ! -d $group ] || echo 1 > $group/c
 dm() { dmsetup --noudevsync --noudevrules "$@"; }
 ! dm info eigenx-volume-disk >/dev/null 2>&1 || dm wipe_table --noflush --nolockfs eigenx-volume-disk
 for pid in $(grep -ls ' ${IMAGE}/' /proc/[0-9]*/mountinfo | cut -d/ -f3); do kill -9 $pid || true; done
+umount -l ${BOUND_FOLDERS} 2>/dev/null || true
 umount -l ${MOUNT_POINT} 2>/dev/null || true
 for name in -growth '' -integrity -disk; do
   while dm info eigenx-volume$name >/dev/null 2>&1; do dm remove eigenx-volume$name 2>/dev/null || sleep 0.2; done
@@ -34,7 +35,7 @@ export const signalUnit = (name: string): string =>
   `kill -${name} $(systemctl show -P MainPID eigenx-volume)`
 
 /** Afterwards the volume is mapped but not mounted, until `CONTINUE_UNIT`. */
-export const CHECK_FILE_SYSTEM = `${signalUnit('STOP')}; umount -R ${MOUNT_POINT}
+export const CHECK_FILE_SYSTEM = `${signalUnit('STOP')}; umount -R ${BOUND_FOLDERS} ${MOUNT_POINT}
 ${asUnit('/usr/sbin/e2fsck -fn /dev/$(dmsetup info -c --noheadings -o blkdevname eigenx-volume)')}`
 export const CONTINUE_UNIT = `rm ${STATUS_FILE}; ${signalUnit('CONT')}`
 /** The whole output of e2fsck for a file system without a fault. */

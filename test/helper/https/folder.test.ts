@@ -1,5 +1,16 @@
+import { hash } from 'node:crypto'
+import {
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  truncateSync,
+  writeFileSync,
+} from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { bufferFailedWrites } from '../../../helper/https/folder.ts'
+import { bufferFailedWrites, openFolder } from '../../../helper/https/folder.ts'
 
 test('the newest entry is served while the volume is full, and stored once it has room', async () => {
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
@@ -17,4 +28,18 @@ test('the newest entry is served while the volume is full, and stored once it ha
   await vi.advanceTimersByTimeAsync(60_000)
   expect(volume.get('a')).toBe('newest')
   expect(lines).toEqual([expect.stringContaining('ENOSPC'), 'The volume can be written again.'])
+})
+
+test('the store follows no forged link, and reads at most 1 MiB', async () => {
+  const folder = mkdtempSync(join(tmpdir(), 'certificates-'))
+  onTestFinished(() => rmSync(folder, { recursive: true }))
+  const [other, entry] = [join(folder, 'other'), join(folder, hash('sha256', 'a'))]
+  writeFileSync(other, 'kept')
+  for (const link of [entry, `${entry}.new`]) symlinkSync(other, link)
+  const store = openFolder(folder)
+  expect(await store.get('a')).toBeUndefined()
+  await store.set('a', 'entry')
+  expect([await store.get('a'), readFileSync(other, 'utf8')]).toEqual(['entry', 'kept'])
+  truncateSync(entry, 2 ** 22)
+  expect((await store.get('a'))?.length).toBe(2 ** 20)
 })

@@ -1,12 +1,6 @@
 /** The volume's I/O in a mocked guest. test/boot/volume.long.test.ts runs it on a real kernel. */
 import { describe, expect, it, vi } from 'vitest'
-import {
-  BOUND_FOLDERS,
-  CDI_FILE,
-  DATA_FOLDER,
-  describeCdi,
-  MOUNT_POINT,
-} from '../../../helper/volume/cdi.ts'
+import { BOUND_FOLDERS, CDI_FILE, describeCdi, MOUNT_POINT } from '../../../helper/volume/cdi.ts'
 import { closeVolume, formatVolume, openVolume } from '../../../helper/volume/device.ts'
 import { ERRORS_FILE, observe, readUnusedDisks } from '../../../helper/volume/disks.ts'
 import { HEAD_BYTES, MIB, verifyLabels } from '../../../helper/volume/label.ts'
@@ -35,6 +29,12 @@ vi.mock('../../../sdk/node/files.ts', () => ({
     guest.acts.push(`publish ${path}`)
   },
 }))
+vi.mock('../../../helper/volume/folders.ts', () => ({
+  prepareFolders: async () => {
+    guest.acts.push('prepare folders')
+    if (guest.failing === 'folders') throw new Error('a link')
+  },
+}))
 vi.mock('node:fs', () => ({
   constants: { O_RDONLY: 0, O_EXCL: 128 },
   existsSync: (path: string) => guest.files.has(path),
@@ -50,11 +50,8 @@ vi.mock('node:fs/promises', () => {
   const keysOrValue = (one: unknown) =>
     typeof one === 'object' ? Object.keys(Object(one)).filter((key) => Object(one)[key]) : one
   return {
-    ...Object.fromEntries(['chmod', 'chown', 'mkdir', 'rename', 'rm'].map((f) => [f, act(f)])),
-    lstat: async (path: string) => {
-      if (!guest.files.has(path)) throw Object.assign(new Error(path), { code: 'ENOENT' })
-      return { isDirectory: () => guest.files.get(path) !== 'link' }
-    },
+    mkdir: act('mkdir'),
+    rm: act('rm'),
     open: async (path: string, flags: string | number) => {
       const { head, error, isShort } = guest.devices.get(path.replace('/dev/', '')) as Device
       if (error !== undefined && (error !== 'EBUSY' || flags === 128))
@@ -169,12 +166,7 @@ describe('opening', () => {
   it('lets containers start only once the encrypted disk is mounted and has its folder', async () => {
     boot()
     await open()
-    const draft = `${DATA_FOLDER}.new`
-    expect(guest.acts).toEqual([
-      ...START,
-      ...[`mkdir ${draft}`, `chown ${draft} 5 6`, `chmod ${draft} ${0o2775}`],
-      ...[`rename ${draft} ${DATA_FOLDER}`, ...END],
-    ])
+    expect(guest.acts).toEqual([...START, 'prepare folders', ...END])
     expect([...guest.tables, guest.files.get(CDI_FILE)]).toEqual([
       integrityTable('/dev/sda', 24_576),
       cryptTable('/dev/dm-1', 24_576, dataKey),
@@ -192,49 +184,10 @@ describe('opening', () => {
     expect(observe().hasFailed).toBe(true)
   })
 
-  it('leaves an existing data folder alone, and mounts no link in its place', async () => {
-    boot()
-    guest.files.set(DATA_FOLDER, '')
-    await open()
-    expect(guest.acts).toEqual([...START, ...END])
-    boot()
-    guest.files.set(DATA_FOLDER, 'link')
-    await expect(open()).rejects.toThrow('not a folder')
+  it('lets no container start if a folder is refused', async () => {
+    boot({ failing: 'folders' })
+    await expect(open()).rejects.toThrow('a link')
     expect(guest.files.has(CDI_FILE)).toBe(false)
-  })
-
-  describe('with a sub_path', () => {
-    const mounts = [
-      { container: 0, path: '/all', readOnly: true },
-      { container: 1, path: '/data', readOnly: false, subPath: 'a/b', uid: 70 },
-    ]
-    const openWithFolder = () => openVolume({ disk, label, dataKey }, { ...config, mounts })
-
-    it('creates the folder for its user, and gives containers a mount that no link can redirect', async () => {
-      boot()
-      guest.files.set(DATA_FOLDER, '')
-      await openWithFolder()
-      const [draft, bound] = [`${DATA_FOLDER}.new`, `${BOUND_FOLDERS}/1`]
-      expect(
-        guest.acts.filter((act) => /^(chown|rename|mount -n (--bind|-t tmpfs))/.test(act)),
-      ).toEqual([
-        `mount -n -t tmpfs -o mode=700 tmpfs ${BOUND_FOLDERS}`,
-        ...[`chown ${draft} 5 6`, `rename ${draft} ${DATA_FOLDER}/a`],
-        ...[`chown ${draft} 70 6`, `rename ${draft} ${DATA_FOLDER}/a/b`],
-        `mount -n --bind ${DATA_FOLDER}/a/b ${bound}`,
-      ])
-      expect(guest.files.get(CDI_FILE)?.match(/(?<="hostPath":")[^"]+/g)).toEqual([
-        DATA_FOLDER,
-        bound,
-      ])
-    })
-
-    it.each(['a', 'a/b'])('refuses a link at %s', async (part) => {
-      boot()
-      guest.files.set(`${DATA_FOLDER}/${part}`, 'link')
-      await expect(openWithFolder()).rejects.toMatchObject({ code: 'bad-folder' })
-      expect(guest.acts.join()).not.toMatch(/--bind|publish \/run\/cdi/)
-    })
   })
 
   it('keeps the data key out of the error of a program that quotes it', async () => {
@@ -247,11 +200,18 @@ it('closing stops new containers first, and removes no device that one still use
   boot({ failing: 'remount' })
   plug('dm-1', { 'dm/name': 'eigenx-volume-integrity' })
   plug('dm-2', { 'dm/name': 'eigenx-volume' }, { error: 'EBUSY' })
-  guest.files.set('/proc/self/mounts', `/dev/dm-2 ${MOUNT_POINT} ext4 rw 0 0\n`)
+  guest.files.set(
+    '/proc/self/mounts',
+    `/dev/dm-2 ${MOUNT_POINT} ext4 rw 0 0\ntmpfs ${BOUND_FOLDERS} tmpfs rw 0 0\n`,
+  )
   const withdraw = `rm ${CDI_FILE} force`
   expect([await closeVolume(), ...guest.acts.splice(0)]).toEqual([
     ...[false, withdraw],
-    ...[`mount -n -o remount,ro ${MOUNT_POINT}`, `umount -n -l ${MOUNT_POINT}`],
+    ...[
+      `umount -n -l ${BOUND_FOLDERS}`,
+      `mount -n -o remount,ro ${MOUNT_POINT}`,
+      `umount -n -l ${MOUNT_POINT}`,
+    ],
   ])
   guest.files.set('/proc/self/mounts', `tmpfs ${MOUNT_POINT}s tmpfs rw 0 0\n`)
   plug('dm-2', { 'dm/name': 'eigenx-volume' })

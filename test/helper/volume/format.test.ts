@@ -200,7 +200,7 @@ describe('the CDI file', () => {
       { container: 0, path: '/d', readOnly: false },
     ]
     const bind = (containerPath: string, ...more: string[]) => ({
-      hostPath: '/run/eigenx-volume/mount/data',
+      hostPath: `/run/eigenx-volume/bound/${mounts.findIndex(({ path }) => path === containerPath)}`,
       containerPath,
       type: 'bind',
       options: ['rbind', 'nosuid', 'nodev', ...more],
