@@ -45,5 +45,5 @@ export function describeVolumeKeys(
     ways.push({ has: 'access to the helper', remedy: `set helper_access without ${name}` })
   if (ways.length === 0) return undefined
   const join = (part: 'has' | 'remedy'): string => ways.map((way) => way[part]).join(' and ')
-  return `The container ${name} mounts the volume and has ${join('has')}, so a file that the host forges could cost the app’s keys. Either ${join('remedy')}, or keep code, settings and databases off the volume (docs/how-to/use-a-persistent-volume.md#keep-the-keys-away-from-the-volume).`
+  return `The container ${name} mounts the volume and has ${join('has')}, so a file that the host forges could cost the app’s keys. Either ${join('remedy')}, or use the volume only through the SDK’s storage (docs/how-to/use-a-persistent-volume.md#keep-the-keys-away-from-the-volume).`
 }
