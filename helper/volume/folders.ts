@@ -37,6 +37,9 @@ export async function prepareFolders({ uid, gid, mounts }: VolumeConfig): Promis
   try {
     await mkdir(BOUND_FOLDERS, { recursive: true })
     await runProgram('mount', ['-n', '-t', 'tmpfs', '-o', 'mode=700', 'tmpfs', BOUND_FOLDERS])
+    for (const index of mounts.keys()) await mkdir(boundFolder(index), { recursive: true })
+    // A container that got a mount point before its bind would otherwise write to memory.
+    await runProgram('mount', ['-n', '-o', 'remount,ro', BOUND_FOLDERS])
     for (const [index, { subPath }] of mounts.entries()) {
       const steps = subPath?.split('/') ?? []
       let folder = data
@@ -46,7 +49,6 @@ export async function prepareFolders({ uid, gid, mounts }: VolumeConfig): Promis
         opened.push(folder)
       }
       const target = boundFolder(index)
-      await mkdir(target, { recursive: true })
       await runProgram('mount', ['-n', '--no-canonicalize', '--bind', pathOf(folder), target])
     }
   } finally {

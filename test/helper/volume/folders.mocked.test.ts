@@ -27,6 +27,7 @@ async function prepare(beforeBind = () => {}) {
   vi.mocked(runProgram).mockImplementation(async (_, args) => {
     if (!args.includes('--bind')) return ''
     expect(args).toContain('--no-canonicalize')
+    expect(runProgram).toHaveBeenCalledWith('mount', ['-n', '-o', 'remount,ro', BOUND_FOLDERS])
     beforeBind()
     bound[`${args.at(-1)}`] = fs.realpathSync(`${args.at(-2)}`)
     return ''
