@@ -3,7 +3,7 @@
  * in a fraction of the time that Node.js needs to load several hundred modules.
  * @module
  */
-import { copyFile, mkdir, readFile, writeFile } from 'node:fs/promises'
+import { copyFile, mkdir, readdir, readFile, writeFile } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { type BuildOptions, type BuildResult, build, type Plugin } from 'esbuild'
@@ -148,9 +148,19 @@ export async function bundleCli(folder: string): Promise<Contents> {
       'toolkit/image/firmware/VerifiedBoot.inf',
     ],
   })
+  await joinWrappedHashes(folder)
   await writeFile(join(folder, 'disk-server.cjs'), await bundleDiskServer())
   await writeFile(join(folder, 'https-sidecar.cjs'), (await bundleHttpsSidecar()).program)
   return contents
+}
+
+/** `lineLimit` also breaks strings. A search of the program for a hash that it trusts must find that hash. */
+async function joinWrappedHashes(folder: string): Promise<void> {
+  for (const name of (await readdir(folder)).filter((one) => one.endsWith('.js'))) {
+    const text = await readFile(join(folder, name), 'utf8')
+    const joined = text.replace(/(sha256:"[0-9a-f]*)\\\n/g, '$1')
+    if (joined !== text) await writeFile(join(folder, name), joined)
+  }
 }
 
 /** The HTTPS sidecar for a ConfigMap. `inspect` knows this text by its hash. */
