@@ -9,7 +9,7 @@ import { FINDING_SECTIONS } from './tools/reference/findings.ts'
 const ROOT = new URL('../', import.meta.url)
 const MAKES_FINDINGS = /\b(?:makeFinding|refusal)\b[^}]*\} from '[./\w]*\/findings\.ts'|severity: '/
 /** The other words in capitals that those files have. */
-const NOT_CODES = /^(?:EIGENX_\w*|\w+_|HOSTNAME|NAME|NODE_VERSION|RUNTIME_CLASS)$/
+const NOT_CODES = /^(?:EIGENX_\w*|\w+_|HOSTNAME|MNEMONIC|NAME|NODE_VERSION|RUNTIME_CLASS)$/
 
 function listCodes(source: string): string[] {
   if (!MAKES_FINDINGS.test(source)) return []

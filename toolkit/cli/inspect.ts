@@ -85,8 +85,10 @@ export async function inspect(io: Io, target: string, options: InspectOptions): 
     now: io.now,
   })
   const isBrief = (io.isTerminal === true || options.strict === true) && options.verbose !== true
+  const columns = io.isTerminal ? io.columns : undefined
   if (options.json) io.out(JSON.stringify(report, null, 2))
-  else for (const line of formatReport(report, createPaint(io.color), isBrief)) io.out(line)
+  else
+    for (const line of formatReport(report, createPaint(io.color), isBrief, columns)) io.out(line)
   const unmatched = describeUnmatched(report, accepted)
   if (unmatched !== undefined) io.err(unmatched)
   if (options.html !== undefined) await writeOutput(io, options.html, renderReport(report))

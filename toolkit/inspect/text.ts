@@ -2,7 +2,7 @@
 import { layoutColumns } from '../../sdk/node/terminal.ts'
 import { uniqueLines } from '../assessment/verdict.ts'
 import { formatTime } from '../chain/status.ts'
-import type { Paint } from '../terminal.ts'
+import { type Paint, wrap } from '../terminal.ts'
 import {
   CHANGES_CAVEAT,
   CHANGES_TITLE,
@@ -34,8 +34,14 @@ const REVIEWED_FINDING = /^(?:LOG_RECIPIENT|RULES_SUPERSEDED|CONTAINER_PRIVILEGE
 /**
  * @param isBrief - For a person: leaves out the details of the checks that passed, the settings that
  *   the user has accepted, and the hashes that `--strict` does not accept.
+ * @param columns - Of a terminal. Settings are never wrapped, because their spaces matter.
  */
-export function formatReport(report: Report, paint: Paint, isBrief = false): string[] {
+export function formatReport(
+  report: Report,
+  paint: Paint,
+  isBrief = false,
+  columns?: number,
+): string[] {
   const { app, url, chainId, block, changes } = report
   const claim = report.isAppClaimed ? ' (the URL’s own claim; pin it with --app)' : ''
   const lines = [
@@ -45,18 +51,19 @@ export function formatReport(report: Report, paint: Paint, isBrief = false): str
   ]
   const width = Math.max('unknown'.length, ...report.rows.map((row) => nameResult(row).length))
   const indent = ' '.repeat(width + 14)
+  const fit = (text: string): string => wrap(indent + text, columns, indent.length).trimStart()
   for (const row of report.rows) {
     const { name, result, reason } = row
     const warnings = row.warnings.filter((one) => !(isBrief && isSaidBelow(report, row, one)))
     const all = listDetails(report, row, isBrief)
     lines.push(
-      `${paint(STYLES[result], nameResult(row).padEnd(width))}  ${paint('bold', name.padEnd(10))}  ${reason}`,
-      ...warnings.map((warning) => `${indent}${paint('yellow', `warning: ${warning}`)}`),
+      `${paint(STYLES[result], nameResult(row).padEnd(width))}  ${paint('bold', name.padEnd(10))}  ${fit(reason)}`,
+      ...warnings.map((warning) => `${indent}${paint('yellow', fit(`warning: ${warning}`))}`),
       ...layoutColumns(all).map((line) => `${indent}${paint('dim', line)}`),
     )
   }
   for (const review of report.reviews ?? [])
-    lines.push('', ...formatReview(review, paint, isBrief, report.isStrict))
+    lines.push('', ...formatReview(review, paint, isBrief, report.isStrict, columns))
   lines.push(...formatUnreviewed(report, paint))
   if (changes?.length === 0) lines.push('', 'Nothing has changed since the earlier report.')
   else if (changes)
@@ -71,10 +78,10 @@ export function formatReport(report: Report, paint: Paint, isBrief = false): str
     ...lines,
     '',
     `${paint(STYLES[report.verdict], `${title}.`)} ${sentence}`,
-    ...listCaveats(report).map((caveat) => paint('yellow', caveat)),
-    ...(roots === undefined ? [] : [paint('yellow', roots)]),
+    ...listCaveats(report).map((caveat) => paint('yellow', wrap(caveat, columns))),
+    ...(roots === undefined ? [] : [paint('yellow', wrap(roots, columns))]),
     'This does not cover:',
-    ...listLimits(report).map((limit) => `  - ${limit}`),
+    ...listLimits(report).map((limit) => wrap(`  - ${limit}`, columns, 4)),
     ...(isBrief ? ['--verbose shows the settings, the releases and the operators.'] : []),
   ]
 }
@@ -101,6 +108,7 @@ function formatReview(
   paint: Paint,
   isBrief: boolean,
   isStrict = false,
+  columns?: number,
 ): string[] {
   const { hash, question, isAccepted, changes } = review
   if (isBrief && isAccepted)
@@ -111,7 +119,7 @@ function formatReview(
       ),
     ]
   const part = (title: string, lines: readonly Detail[]): string[] => [
-    `${paint(isAccepted ? 'green' : 'yellow', title)} ${question}`,
+    wrap(`${paint(isAccepted ? 'green' : 'yellow', title)} ${question}`, columns, 0),
     ...layoutColumns(lines).map((line) => `  ${line}`),
   ]
   const title = `${isAccepted ? 'Accepted' : 'Review'} for ${nameReleases(review)}.`

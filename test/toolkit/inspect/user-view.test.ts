@@ -72,6 +72,13 @@ describe('with an earlier hash', () => {
     ])
   })
 
+  test('a terminal gets the same words in rows that fit', async () => {
+    const { report } = await inspectAfter([INFO], [DEBUG])
+    const wrapped = formatReport(report, (_, text) => text, true, 100).join('\n')
+    expect(wrapped).not.toMatch(/^.{101}/m)
+    expect(wrapped.split(/\s+/)).toEqual(textOf(report).split(/\s+/))
+  })
+
   test('a hash of another history hides nothing', async () => {
     const { hashes: accepted } = await inspect([DEBUG], { strict })
     const { report } = await inspect([INFO, DEBUG], { strict, accepted })

@@ -20,7 +20,7 @@ export const VOLUME_CODES: Entries = {
   ],
   IMAGE_VOLUME_LOST: [
     'The image declares a `VOLUME` at which the pod mounts nothing. The data there is lost at every restart of the container.',
-    'Mount the [persistent volume](../how-to/use-a-persistent-volume.md) there; in a Compose file, mount a named volume. If the data may end with the pod, mount an `emptyDir`.',
+    'Mount the [persistent volume](../how-to/use-a-persistent-volume.md) there; in a Compose file, mount a named volume. Mount an `emptyDir` only for temporary files.',
   ],
   MOUNT_SPELLING: [
     'One mount lies inside another, but their paths are spelled differently. The host could mount the outer one over the inner one.',
