@@ -50,12 +50,12 @@ function errors(): string {
     const comment = before.slice(before.lastIndexOf('/**') + 3, before.lastIndexOf('*/'))
     const meaning = comment.replace(/\s*\n\s*\*\s*/g, ' ').trim()
     const details = Object.keys(fields).map((name) => `\`${name}\``)
-    return `| \`${code}\` | ${status} | ${meaning}${details.length > 0 ? ` Details: ${details.join(', ')}.` : ''} | ${ERROR_REMEDIES[code as ErrorCode]} |`
+    return `| \`${code}\` | ${status} | ${meaning}${details.length > 0 ? ` Details: ${details.join(', ')}.` : ''} **Remedy:** ${ERROR_REMEDIES[code as ErrorCode]} |`
   })
   return page(
     'Error codes',
     'Every failure has a code, and a code never changes its meaning. HTTP responses carry it as problem JSON (`application/problem+json`); the SDK throws an `EigenxError` with the same members. An error’s `hint` is more specific than the remedy here. The codes of warnings are under [Finding codes](findings.md).',
-    `| Code | HTTP | Meaning | Remedy |\n|---|---|---|---|\n${rows.join('\n')}`,
+    `| Code | HTTP | Meaning and remedy |\n|---|---|---|\n${rows.join('\n')}`,
     'An entry of `refusals` can also have the code `OPERATOR_UNREACHABLE` or `OPERATOR_PROTOCOL`: see [Troubleshoot a pod](../how-to/troubleshooting-a-pod.md#read-the-error).',
   )
 }

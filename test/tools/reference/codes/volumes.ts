@@ -4,7 +4,7 @@ import { type Entries, NEEDS_PIN } from './entry.ts'
 export const VOLUME_CODES: Entries = {
   BLANK_VOLUME: [
     'The guest formats a blank disk, as the first start requires. So the host can also start the app on an empty volume later.',
-    'Once the pod has run, [set `volume_create = false`](../how-to/use-a-persistent-volume.md#refuse-blank-disks).',
+    'Once the pod has run, [set `volume_create = false`](../how-to/use-a-persistent-volume.md#refuse-blank-disks). That prevents accidents: a host can still restore the volume’s empty first state.',
   ],
   CLAIM_NOT_CHECKED: [
     'The pod mounts a PersistentVolumeClaim that is not in the manifest, so the claim’s modes were not checked.',
@@ -93,6 +93,6 @@ export const VOLUME_CODES: Entries = {
   ],
   VOLUME_WITH_KEYS: [
     'A container mounts the persistent volume, and has `MNEMONIC` or access to the helper. A file that the host forges could make that container give away the app’s keys.',
-    'Remove `MNEMONIC` from the container, and leave the container out of `helper_access`. Otherwise keep code, settings and databases off the volume: see [Keep the keys away from the volume](../how-to/use-a-persistent-volume.md#keep-the-keys-away-from-the-volume).',
+    'Remove `MNEMONIC` from the container, and leave the container out of `helper_access`. Otherwise use the volume only through the SDK’s storage: see [Keep the keys away from the volume](../how-to/use-a-persistent-volume.md#keep-the-keys-away-from-the-volume).',
   ],
 }
