@@ -42,10 +42,10 @@ export const FINDING_TEXTS = {
   ARGS_NOT_EXACT: refuse('A macro lets the host choose an argument.'),
   'ARGS_NOT_EXACT:macro': warn('A macro in this argument is filled in by the host.'),
   BLANK_VOLUME: warn(
-    'The host may attach a blank disk, and the app then starts on an empty volume. Once the disks are formatted, --volume-create=false forbids that.',
+    'The host may attach a blank disk, and the app then starts on an empty volume. After the first start, --volume-create=false prevents such an accident.',
   ),
   'BLANK_VOLUME:served': warn(
-    'The cluster may serve a blank disk, and the app then starts on an empty volume. Once the disks are formatted, volume_create = false under [prepare] forbids that.',
+    'The host may serve a blank disk, and the app then starts on an empty volume. To prevent such an accident, write volume_create = false under [prepare] in eigenx.release.toml after the first start.',
   ),
   BOOT_VALUES: refuse(
     (names: string) =>
@@ -300,7 +300,7 @@ export const FINDING_TEXTS = {
   ),
   'PERSISTENT_VOLUME:served': warn(
     (name: string) =>
-      `The cluster stores the volume ${name}, encrypted, and serves it to the NBD client of the guest’s kernel. A host that can make the app store its bytes, as on any public app, can read and replace the volume’s files. The cluster sees which blocks are used and when, and may stall the app, roll back single sectors, clone the disk, or swap the disks of replicas.`,
+      `The host stores the volume ${name}, encrypted. A host that can make the app store its bytes, as on any public app, can read and replace the volume’s files. Any host sees which blocks are used and when, and may stall the app, roll back single sectors, clone the disk, or swap the disks of replicas.`,
   ),
   PIN_NOT_READ: warn(
     'These operators run the Go implementation, which compares the image’s digest alone and reads no pin: the host chooses the pod’s command, variables and agent policy.',

@@ -30,6 +30,8 @@ export type Change = {
   action: 'add' | 'remove' | 'change' | 'unknown'
   name?: string
   detail?: string
+  /** Of a changed initdata pin, if both sides are known: the changed settings that have no line. */
+  otherSettings?: readonly string[]
   /** The flag without which this change is refused. Set both fields with `needs`. */
   requires?: string
   confirmation?: Confirmation

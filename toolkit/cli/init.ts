@@ -47,7 +47,7 @@ export async function init(io: Io, folder: string, options: InitAppOptions): Pro
       formatEnvFile(envFile, folder),
       ...(manifest?.imageFlags ?? []).map((image) => ` --image ${image}`),
     ]
-    const wrote = `Wrote ${result.files.join(', ')} for app ${result.app}.`
+    const wrote = `Wrote ${result.files.join(', ')} for app ${result.app}.${io.isTerminal ? ' Commit these files and the release folder.' : ''}`
     return io.out(`${wrap(wrote, io.isTerminal ? io.columns : undefined)}
 Next${folder === '.' ? '' : `, in ${folder}`}:
   eigenx-tee deploy${flags.join('')}${formatSigner(options, folder)}`)

@@ -33,7 +33,7 @@ const DIFFERENCES = {
     note(`the Service listens on its own address, not on the address of ${ports}.`),
   localhost: () =>
     note(
-      'services reach each other by name, but connect from localhost, which some databases trust without a password. A server must listen on 0.0.0.0 or 127.0.0.1, not only on $HOSTNAME.',
+      'services reach each other by name, but connect from localhost. Check that your database asks localhost for a password, and that each server listens on 0.0.0.0 or 127.0.0.1.',
     ),
   networks: (names) =>
     note(
@@ -77,7 +77,8 @@ const DIFFERENCES = {
     ),
   'no-health': (names) =>
     note(`nothing waits for the health check of ${names}, so the pod does not run it.`),
-  restart: (names) => note(`the pod restarts ${names} after every exit. ${RUN_ONCE}`),
+  restart: (names) =>
+    note(`every service restarts when it exits, so ${names} must keep running. ${RUN_ONCE}`),
   profiles: (names) =>
     note(
       `left out, because COMPOSE_PROFILES in .env names no profile of theirs, or they have no replica: ${names}.`,

@@ -353,7 +353,7 @@ describe('several containers and folders', () => {
       ['persistent volume', '/db (data/db)'],
       ['disk server', expect.stringContaining('web-disk (outside the TEE')],
     ])
-    expect(warnings.join()).toMatch(/NBD client.*which blocks.*stall.*roll back/)
+    expect(warnings.join()).toMatch(/read and replace.*which blocks.*stall.*roll back/)
     expect([problem, JSON.stringify(reviews).includes('one volume at')]).toEqual([undefined, false])
   })
 

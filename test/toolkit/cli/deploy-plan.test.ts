@@ -47,6 +47,7 @@ test.each([true, false])(
     expect(sentences).toEqual([...new Set(sentences)])
     expect(first).toMatch(/\+ host .*blank disk.*\(BLANK_VOLUME\)/)
     expect(first).toMatch(/\+ host .*read and replace.*\(PERSISTENT_VOLUME\)/)
+    expect(first).toMatch(/\+ (access|recipient) .*age1/)
     expect(first).not.toMatch(/Still applies|Skipped/)
     const later = await app.run(DEPLOY)
     expect(later).toMatch(/^Still applies: PERSISTENT_VOLUME, BLANK_VOLUME /m)
@@ -74,11 +75,13 @@ test('a new image is one line at a terminal, and a dry run has the whole plan', 
 test('a later plan at a terminal hides no disclosure, loss of data or power of the host', async () => {
   const { app } = await deployed(true)
   app.edit('compose.yaml', 'environment:', 'environment:\n      LEVEL: debug')
+  app.edit('compose.yaml', 'LEVEL:', `LONG: ${'word '.repeat(50)}end\n      LEVEL:`)
   app.edit('compose.yaml', '    volumes: [db:/data]', '    ports: ["5432:5432"]')
   app.edit('eigenx.release.toml', '["app"]', '["app", "db"]\nallow_logs = true')
   const said = await app.refused(DEPLOY)
   for (const line of [
     /\+ variable app.env.LEVEL +debug +\(public\)/,
+    /word end +\(public\)/,
     /- volume .*needs --remove-volume data/,
     /~ access .*5432/,
     /~ access .*keys and secrets: app, db \(before: app\)/,
@@ -101,10 +104,15 @@ test('a new warning stands apart from the known limits', async () => {
   )
 })
 
-test('a change without a line of its own is still announced', async () => {
+test('a change without a line of its own is named, also beside a new image', async () => {
   const { app } = await deployed(true)
   app.edit('compose.yaml', 'ports:', 'working_dir: /other\n    ports:')
-  expect(await app.run(DEPLOY)).toMatch(/^ {2}~ pod /m)
+  app.edit('eigenx.toml', '127.0.0.1:1', '127.0.0.1:2')
+  const command = `${DEPLOY} --image ${imageOf('app:1.1', 'cc')}`
+  expect(await app.run(`${command} --dry-run`)).toContain(
+    '(changes eigenx.toml#operators, app.cwd)',
+  )
+  expect(await app.run(command)).toContain('~ pod      eigenx.toml#operators, app.cwd  (public)')
 })
 
 test('an import names a skipped phrase, and prints no YAML to paste', async () => {

@@ -115,6 +115,7 @@ test.each([
 test.each([
   [true, ['TOKEN'], [], undefined],
   [true, ['MNEMONIC'], [], 'MNEMONIC'],
+  [true, ['MNEMONIC_1'], [], 'MNEMONIC'],
   [true, [], ['app'], 'access to the helper'],
   [true, [], undefined, 'access to the helper'],
   [false, ['MNEMONIC'], ['app'], undefined],

@@ -201,7 +201,7 @@ export async function checkComposeSources(
   if (skipped.length > 0)
     lines.push(
       note(
-        `${skipped.join(', ')} ${skipped.length > 1 ? 'were' : 'was'} not read, so the pod gets no edit of ${skipped.length > 1 ? 'them' : 'it'}.${dotenv.length > 0 ? ' For that, run "deploy --env-file FILE".' : ''}`,
+        `${skipped.join(', ')} ${skipped.length > 1 ? 'were' : 'was'} not read, so the pod keeps the old values.${dotenv.length > 0 ? ' To update: "deploy --env-file FILE".' : ''}`,
       ),
     )
   if (uncopied.length > 0) lines.push(describeUncopied(uncopied.join(', ')))

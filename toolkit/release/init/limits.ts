@@ -2,16 +2,17 @@
 import { parsePod } from '../../../policy/prepare/pod.ts'
 import { unlessRefused } from '../../../sdk/errors.ts'
 import { type Notice, note, warning } from '../../notices.ts'
-import { MNEMONIC } from '../../secrets/entries.ts'
+import { isMnemonicName } from '../../secrets/entries.ts'
 import { describeVolumeKeys, listVolumeUsers } from '../prepare/volume-keys.ts'
+import { isSealed } from '../../../policy/prepare/resources.ts'
+import { secretNamedBy } from '../../secrets/references.ts'
 
 const VOLUME =
-  'the host can read and replace the volume’s files if it can make the app store its data, as any visitor of a public app can. See docs/how-to/use-a-persistent-volume.md.'
+  'the host can read and replace the volume’s files if the app stores data that the host sends, as every public app does. See docs/how-to/use-a-persistent-volume.md.'
 const FIRST_START =
   'the host can repeat the app’s first start on a blank disk, with the real keys. If your app makes its first visitor the administrator, set the administrator from a secret instead.'
 const BEHIND_SIDECAR =
   'behind the HTTPS sidecar every visitor is localhost, so the app must not trust that address.'
-const USES_MNEMONIC = new RegExp(`sealed\\.${MNEMONIC}\\b`)
 
 /** @param manifest - `deploy` says what is wrong with one that cannot be parsed. */
 export function describeLimits(
@@ -20,7 +21,9 @@ export function describeLimits(
 ): Notice[] {
   const users = unlessRefused(() => listVolumeUsers(parsePod(manifest, undefined, () => {}))) ?? []
   const exposed = users.flatMap(({ name, env = [] }) => {
-    const hasMnemonic = env.some(({ value = '' }) => USES_MNEMONIC.test(value))
+    const hasMnemonic = env.some(
+      ({ value = '' }) => isSealed(value) && isMnemonicName(secretNamedBy(value.trim())),
+    )
     return describeVolumeKeys(name, hasMnemonic, helperAccess) ?? []
   })
   return [

@@ -19,9 +19,9 @@ import type { Settings } from '../folder/base.ts'
 import { listPlainValues, type PlainValue } from '../folder/plain-values.ts'
 import type { Plan } from './plan.ts'
 import { compareSidecars, warnOfPlainPorts } from './plan-https.ts'
+import { listOtherSettings } from './other-settings.ts'
 
 export const PUBLIC_MARK = '  (public)'
-const MAX_SHOWN = 200
 const HIDDEN = '[looks like a credential]'
 
 /** A release folder on this machine, which may describe a release that is not disclosed. */
@@ -48,6 +48,10 @@ export function explainPod(
   ]
   const isGuarded = after !== undefined && readGuardTable(after.data) !== undefined
   const named = changes.map((change): Change => {
+    if (change.name === PIN_KEYS.initdata && before && after) {
+      const otherSettings = unlessRefused(() => listOtherSettings(before, after))
+      return { ...change, ...(otherSettings && { otherSettings }) }
+    }
     const { detail, ...rest } = change
     const credential = findPublicCredential(change, content)
     if (credential) return { ...rest, detail: `${HIDDEN}${PUBLIC_MARK}`, ...needs(credential) }
@@ -125,10 +129,8 @@ function compareValues(
   ]
 }
 
-function show({ value, credential }: PlainValue): string {
-  if (credential) return HIDDEN
-  return value.length > MAX_SHOWN ? `${value.slice(0, MAX_SHOWN)}…` : value || '""'
-}
+/** A long value stays whole, because its end may be what has changed. */
+const show = ({ value, credential }: PlainValue): string => (credential ? HIDDEN : value || '""')
 
 function describeIncomparable(values: readonly PlainValue[]): Change[] {
   const names = values

@@ -3,8 +3,7 @@
  * app. A line that needs a flag, or that no rule here knows, stays as it is. Pure.
  * @module
  */
-import { finding } from '../../../policy/findings.ts'
-import { PIN_KEYS } from '../../../policy/judge/release.ts'
+import { finding, quote } from '../../../policy/findings.ts'
 import { DEFAULT_PATH } from '../../../policy/prepare/environment.ts'
 import { CDI_VARIABLE, VOLUME_CDI_KIND } from '../../../policy/volume-device.ts'
 import type { Approvals } from '../../chain/changes.ts'
@@ -14,20 +13,16 @@ import { PUBLIC_MARK } from '../plan/plan-pod.ts'
 import { OPEN_PORTS } from '../plan/plan-ports.ts'
 import { DERIVED_WALLET } from '../plan/plan-secrets.ts'
 import { describePlan, type PlanLine } from './outcome-text.ts'
+import { shorten } from '../../terminal.ts'
 
 /** Every pod of `init` has these. */
 const DEFAULT_ACCESS = ['hostname', 'kubernetes_links'].map(
   (kind) => finding('ENV_PATTERN', '', kind).message,
 )
 const FIRST_DISCLOSED =
-  'Plan. Public for ever: these lines, the pod’s other settings and eigenx.toml (--verbose shows more).'
+  'Plan. Public for ever: these lines, and all of release/initdata.toml (the pod’s settings).'
 const FIRST_UNDISCLOSED =
   'Plan. Public for ever: images, pins, [public_env] and the names of secrets (--verbose shows more).'
-const UNLISTED_CHANGE: PlanLine = {
-  subject: 'pod',
-  action: 'change',
-  detail: 'has other settings, which the plan cannot list. "release diff" compares two releases.',
-}
 /** Other subjects come first. What the host may do comes last, beside the warnings. */
 const ORDER = ['image', 'command', 'variable', 'file', 'secret', 'volume', 'access', 'host']
 const TAG = /:([^:/]+)$/
@@ -54,8 +49,9 @@ export function describeBriefPlan(
   // Only a first release adds a wallet.
   const isFirst = changes.some((one) => isAdded(one, 'wallet'))
   const news = changes.filter((one) => !isAdded(one, 'inspect'))
-  const shortened = isFirst ? shortenFirst(news) : replaceInitdataPin(news.flatMap(nameMount))
-  const lines = nameImages(shortened, isDisclosed && !isFirst ? PUBLIC_MARK : '').map(nameAccess)
+  const mark = isDisclosed && !isFirst ? PUBLIC_MARK : ''
+  const shortened = isFirst ? shortenFirst(news) : replaceInitdataPin(news.flatMap(nameMount), mark)
+  const lines = nameImages(shortened, mark).map(nameAccess)
   const sorted = lines.toSorted((a, b) => ORDER.indexOf(a.subject) - ORDER.indexOf(b.subject))
   const heading = isDisclosed ? FIRST_DISCLOSED : FIRST_UNDISCLOSED
   return describePlan(sorted, approvals, { columns, ...(isFirst && { heading }) })
@@ -66,13 +62,13 @@ const listContainers = (variables: readonly PlanLine[]): string =>
 
 function shortenFirst(changes: readonly PlanLine[]): PlanLine[] {
   const recipients = changes.filter(({ subject }) => subject === 'recipient')
-  const own = recipients.length === 1 ? recipients[0]?.name : undefined
+  const reader = recipients.length === 1 ? recipients[0]?.name : undefined
+  const readsLogs = reader && finding('LOG_RECIPIENT', '', quote(reader)).message
+  const logs = changes.find(({ subject, detail }) => subject === 'host' && detail === readsLogs)
   const markers = changes.filter(isVolumeMarker)
   const isDefault = (change: PlanLine): boolean => {
     const { subject, name, detail = '' } = change
-    if (subject === 'host')
-      return DEFAULT_ACCESS.includes(detail) || (!!own && detail.includes(own))
-    if (subject === 'recipient') return name === own
+    if (subject === 'host') return DEFAULT_ACCESS.includes(detail) || change === logs
     if (subject === 'wallet') return detail === DERIVED_WALLET
     return subject === 'pin' || name === DISCLOSURE || markers.includes(change)
   }
@@ -83,6 +79,10 @@ function shortenFirst(changes: readonly PlanLine[]): PlanLine[] {
   const mounting = listContainers(markers)
   return changes.flatMap((one): PlanLine[] => {
     if (!isAdded(one, one.subject)) return [one]
+    if (reader && one === recipients[0]) {
+      const detail = `The secrets key ${shorten(reader)} can read the app’s secrets${logs ? ' and logs' : ''}.`
+      return [{ subject: 'access', action: 'add', detail }]
+    }
     if (one === secrets[0]) {
       const name = secrets.map((secret) => secret.name).join(', ')
       return [{ ...one, name, detail: '(names are public, values stay encrypted)' }]
@@ -90,7 +90,10 @@ function shortenFirst(changes: readonly PlanLine[]): PlanLine[] {
     if (one === paths[0])
       return [{ ...one, name: `PATH of ${listContainers(paths)}`, detail: DEFAULT_PATH }]
     if (secrets.includes(one) || paths.includes(one) || isDefault(one)) return []
-    if (one.subject === 'volume' && mounting) return [{ ...one, detail: `mounted in ${mounting}` }]
+    if (one.subject === 'volume' && mounting)
+      return [{ ...one, detail: `the pod’s one encrypted disk, mounted in ${mounting}` }]
+    if (one.subject === 'command' && !one.name?.includes('.'))
+      return [{ ...one, detail: `starts with ${withoutMark(one.detail)}` }]
     return [{ ...one, detail: withoutMark(one.detail) }]
   })
 }
@@ -102,16 +105,13 @@ function nameMount(line: PlanLine): PlanLine[] {
   return line.action === 'add' ? [{ subject: 'volume', action: 'add', detail }] : []
 }
 
-/** Every change of the pod changes this hash, so the hash is news only if no line names such a change. */
-function replaceInitdataPin(changes: readonly PlanLine[]): PlanLine[] {
-  const isExplained = changes.some(
-    ({ subject, action, name }) =>
-      action !== 'unknown' &&
-      (['image', 'command', 'file', 'host', 'volume'].includes(subject) || name?.includes('.env.')),
-  )
-  return changes.flatMap((one) => {
-    if (one.name !== PIN_KEYS.initdata || one.action !== 'change' || one.requires) return one
-    return isExplained ? [] : UNLISTED_CHANGE
+/** The hash stays if it is the only sign of a change, or if the plan cannot say what is behind it. */
+function replaceInitdataPin(changes: readonly PlanLine[], mark: string): PlanLine[] {
+  return changes.flatMap((one): PlanLine[] => {
+    const { otherSettings, requires } = one
+    if (otherSettings === undefined || requires) return [one]
+    if (otherSettings.length === 0) return changes.length > 1 ? [] : [one]
+    return [{ subject: 'pod', action: 'change', detail: otherSettings.join(', ') + mark }]
   })
 }
 

@@ -55,12 +55,13 @@ export function describePlan(
   { heading = 'Plan:', columns }: { heading?: string; columns?: number | undefined } = {},
 ): string {
   const missing = missingFlags(changes, approvals)
-  const lines = changes.map(({ action, subject, name, detail, code, requires }) => {
+  const lines = changes.map(({ action, subject, name, detail, otherSettings, code, requires }) => {
     const text = subject === 'host' && detail ? adviseSettings(detail) : detail
     const short = text?.replace(/\b([0-9a-f]{12})[0-9a-f]{76,}([0-9a-f]{8})\b/g, '$1…$2')
     const flag =
       requires && `(${missing.includes(requires) ? 'needs' : 'confirmed with'} ${requires})`
-    const parts = [name, short, code && `(${code})`, flag].filter(Boolean)
+    const others = otherSettings?.length && `(changes ${otherSettings.join(', ')})`
+    const parts = [name, short, others, code && `(${code})`, flag].filter(Boolean)
     const start = `  ${SIGNS[action]} ${subject.padEnd(8)} `
     return wrap(start + printable(parts.join('  ')), columns, start.length)
   })
