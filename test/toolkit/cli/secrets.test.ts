@@ -49,7 +49,7 @@ test('the master public key of the configuration is the one of these tests', () 
 test('a secret is sealed to the app, and its reference stays when the value changes', async () => {
   const { run, environment, files } = workplace()
   const first = await run(['set', 'DB_PASSWORD'], 'old password\n')
-  expect([first.code, first.said]).toEqual([0, expect.stringContaining('made home/key.json')])
+  expect([first.code, first.said]).toEqual([0, expect.stringContaining('Made home/key.json')])
   const second = await run(['set', 'DB_PASSWORD'], 'new password')
   expect(second.text).toBe(first.text)
   expect(served(environment(), 'DB_PASSWORD')).toBe('new password')

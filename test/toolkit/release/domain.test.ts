@@ -35,8 +35,8 @@ type Attempt = { ingress?: object[]; visit?: Visit | string; service?: object }
 
 /** The wait ends after the last attempt. */
 async function deploy(attempts: Attempt[], config = CONFIG) {
-  const initdataToml = `version = "0.1.0"\nalgorithm = "sha384"\n[data]\n"eigenx.toml" = ${JSON.stringify(config)}\n`
-  const release = { options: { https: DOMAIN }, prepared: { initdataToml } } as never
+  const initdata = { data: { 'eigenx.toml': config } }
+  const release = { options: { https: DOMAIN }, initdata } as never
   const [visited, causes]: [string[], string[]] = [[], []]
   const lines = await describeDomain(release, {
     name: 'web',
