@@ -37,7 +37,8 @@ test.each(['0.9', '0.10'])(
     expect(web).toMatchObject({
       API_TOKEN: 'the-token-of-dotenv',
       '/etc/web.conf': 'workers = 8\n',
-      '/etc/literal.conf': files['literal.conf'],
+      '/etc/literal.conf':
+        level === '0.9' ? files['literal.conf'] : 'example = the-token-of-dotenv\n',
       '/etc/tls.key': files['tls.key'],
       '/srv/site/index.html': files['site/index.html'],
       '/srv/data': 'volume @local/data',

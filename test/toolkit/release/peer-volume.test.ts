@@ -66,7 +66,11 @@ describe('prepare', () => {
     const [, , program, , server] = first.objects()
     expect(atob(program.binaryData['server.cjs'])).toBe(await readDiskServer())
     expect(server.spec.template.spec.containers[0].image).toBe(DISK_SERVER_IMAGE)
-    expect(first.said.match(/(?<=^warn +)\w+/gm)).toEqual(['PERSISTENT_VOLUME', 'BLANK_VOLUME'])
+    expect(first.said.match(/(?<=^warn +)\w+/gm)).toEqual([
+      'PERSISTENT_VOLUME',
+      'BLANK_VOLUME',
+      'VOLUME_WITH_KEYS',
+    ])
   })
 
   it('finds no credential in the eigenx.toml of init, if the release is disclosed', async () => {
