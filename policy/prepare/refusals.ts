@@ -267,7 +267,7 @@ const REFUSALS = {
   'compose-file': () =>
     text(
       'This is a Compose file, and a release needs a Kubernetes manifest.',
-      '"eigenx-tee init --compose FILE" writes one: docs/how-to/port-an-app.md.',
+      '"eigenx-tee init --compose FILE" writes one: docs/how-to/compose.md.',
     ),
   'no-workload': (found: string, known: string) =>
     text(

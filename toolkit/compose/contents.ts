@@ -1,6 +1,19 @@
 /** Contents of files, variables and commands that cannot work in a pod. Pure. @module */
+import { posix } from 'node:path'
+import type { ImageConfig } from '../../policy/prepare/container.ts'
+import type { Program } from '../../policy/prepare/host-scripts.ts'
+import type { PodContainer } from '../../policy/prepare/pod-spec.ts'
 import type { Reader } from './reader.ts'
 import type { Node } from './yaml.ts'
+
+/** A file as a service gets it. `written` names it in messages, and `target` is its path in the container. */
+export type MountedText = {
+  service: string
+  node: Node
+  written: string
+  target: string
+  text: string
+}
 
 const DOCKER_DNS = /(?<![\d.])127\.0\.0\.11(?!\d)/
 
@@ -9,15 +22,42 @@ export function checkResolver(reader: Reader, place: string, text: string): void
 }
 
 /** Linux needs `#!` as the first two bytes, and takes a CR for part of the interpreter's name. */
-export function findScriptFault(text: string): string | undefined {
+function findScriptFault(text: string): string | undefined {
   if (text.startsWith('\ufeff#!'))
-    return 'begins with a byte order mark (BOM), so Linux cannot run it. Save it as UTF-8 without a BOM.'
+    return 'begins with a byte order mark (BOM), so Linux cannot start it as a script. Save it as UTF-8 without a BOM.'
   return /^#![^\r\n]*\r/.test(text)
-    ? 'has Windows line ends (CRLF), so Linux cannot run it. Save it with LF. To keep git from converting it, write "* text=auto eol=lf" in .gitattributes.'
+    ? 'has Windows line ends (CRLF), so Linux cannot start it as a script. Save it with LF. To keep git from converting it, write "* text=auto eol=lf" in .gitattributes.'
     : undefined
 }
 
-export function checkScript(reader: Reader, node: Node, file: string, text: string): void {
-  const fault = findScriptFault(text)
-  if (fault) reader.refuseIfStrict('script-line-ends', node, `The script ${file} ${fault}`)
+/** Other interpreters read CRLF, so `python /app.py` works. */
+export const isBrokenShellScript = (text: string): boolean =>
+  /^#![^\r\n]{0,256}\b(?:ba|da|a|k|z)?sh\b[^\r\n]{0,256}\r/.test(text)
+
+export function checkScripts(reader: Reader, { commands, cwd }: Program): void {
+  const started = commands.map(([first = '']) => posix.resolve('/', cwd, first))
+  for (const { service, node, written, target, text } of reader.findings.mounted) {
+    const fault = service === reader.service && findScriptFault(text)
+    if (!fault) continue
+    if (isBrokenShellScript(text) || started.includes(target))
+      reader.refuseIfStrict('script-line-ends', node, `${written} ${fault}`)
+    else reader.differ('script', `${written} ${fault}`)
+  }
+}
+
+/** What a container runs. */
+export function programOf(
+  { command, args, workingDir, startupProbe, lifecycle }: PodContainer,
+  image: ImageConfig | undefined,
+): Program {
+  const main = [
+    ...(command ?? image?.entrypoint ?? []),
+    ...(args ?? (command ? [] : (image?.cmd ?? []))),
+  ]
+  const others = [startupProbe, lifecycle?.postStart, lifecycle?.preStop]
+  return {
+    commands: [main, ...others.map((one) => one?.exec?.command ?? [])],
+    cwd: workingDir ?? image?.workingDir ?? '/',
+    path: undefined,
+  }
 }

@@ -7,6 +7,7 @@ import type { ImageConfig } from '../../policy/prepare/container.ts'
 import { describeLargeParts } from '../../policy/prepare/large-parts.ts'
 import type { PodContainer } from '../../policy/prepare/pod-spec.ts'
 import { convertCommand, convertHealthCheck, convertHooks } from './commands.ts'
+import { checkScripts, programOf } from './contents.ts'
 import { reportDataKeys } from './data-keys.ts'
 import { describeDifferences, LASTING } from './differences.ts'
 import { convertHostname } from './hostname.ts'
@@ -31,6 +32,7 @@ import { listOverrideFiles, variableOrigin } from './sources.ts'
 import { orderDependencies, reportOrder, reportRestarts } from './start.ts'
 import { listUnanswered, markPrograms, type Unanswered } from './unanswered.ts'
 import { formatVariables, importDotenv, loadDotenv, readVariables } from './variables.ts'
+import { checkStraySecrets, sealCopies } from './visibility.ts'
 import { convertVolumes, mountsClaim } from './volumes.ts'
 import { MERGE_FIRST, parseYaml, SyntaxFault } from './yaml.ts'
 import { type Notice } from '../notices.ts'
@@ -167,8 +169,13 @@ function convert(root: Reader): Draft | undefined {
       ]
     }),
   )
-  for (const [one, container] of containers)
-    markPrograms(one.reader, container as PodContainer, images.get(one)?.config)
+  for (const [one, container] of containers) {
+    const program = programOf(container as PodContainer, images.get(one)?.config)
+    markPrograms(one.reader, program)
+    checkScripts(one.reader, program)
+  }
+  sealCopies(root)
+  checkStraySecrets(root)
   const toContainers = (list: readonly Service[]): object[] =>
     list.flatMap((one) => containers.get(one) ?? [])
   reportOrder(services)

@@ -228,7 +228,8 @@ const DIFFERENCES = {
     ),
   'literal-placeholder': (places) =>
     warning(`the app gets the public text ${places}, and no secret. ${FILL_FILES}`),
-  tolerated: (faults) => warning(`${faults}`),
+  script: (faults) => warning(faults),
+  tolerated: (faults) => warning(faults),
   unasked: (files) =>
     warning(
       `init could not ask, so these files become public: ${files}. To seal a file, ${LIST_AS_SECRET}, and repeat "init" before you commit or deploy.`,
@@ -238,7 +239,12 @@ const DIFFERENCES = {
 export type Difference = keyof typeof DIFFERENCES
 
 /** Their cases are commands or sentences, each on a line of its own. */
-const AS_LINES: readonly string[] = ['build', 'to-set', 'tolerated'] satisfies Difference[]
+const AS_LINES: readonly string[] = [
+  'build',
+  'to-set',
+  'script',
+  'tolerated',
+] satisfies Difference[]
 
 /** Every import repeats these, until their cause is gone. */
 export const LASTING: readonly Difference[] = [

@@ -51,6 +51,7 @@ export function earlierOf({ lock, folder, manifest, used, sealed, mayPublish }: 
     locked: lock.secrets,
     sealed,
     sealedFiles: [...lock.sealedFiles, ...byUser],
+    sealedPaths: lock.sealedFiles.flatMap((id) => pathOfId(folder, id, variables) ?? []),
     mounts,
     pod: readEarlierPod(
       lock,

@@ -5,7 +5,6 @@ import { parseUtf8 } from '../../sdk/bytes.ts'
 import { shellWord } from '../../sdk/node/shell.ts'
 import { fingerprint } from '../chain/release-info.ts'
 import { MAX_SECRETS_BYTES } from '../secrets/transaction.ts'
-import { checkScript } from './contents.ts'
 import { isInProject, type Mount } from './mounts.ts'
 import {
   checkInterpolated,
@@ -62,15 +61,16 @@ export function readDefinedFile(
   const format = (node: Node, template: string): File => {
     const hasSecret = template.includes(MARK)
     const filled = reader.secrets.forSealing(template)
-    checkScript(reader, node, `of the ${title}`, filled)
+    const mounted = { service: reader.service, node, written: title, target, text: filled }
+    reader.findings.mounted.push(mounted)
     // Beside a value of .env, any other `${sealed.` makes the whole text a secret.
     if (hasSecret && checkInterpolated(reader, node, `The ${title}`, filled))
-      checkSealedFile(reader, node, `The ${title}`, filled)
+      checkSealedFile(reader, mounted)
     return {
       path: '',
       mode,
       text: formatFile(reader, template, { node, name: target, wholeName: name }),
-      isLiteral: !hasSecret && checkPublicFile(reader, node, `the ${title}`, template),
+      isLiteral: !hasSecret && checkPublicFile(reader, mounted),
     }
   }
   const toBeSet = (argument: string, origin: string): File => {
@@ -133,7 +133,8 @@ export function readLocalFile(reader: Reader, node: Node, local: LocalFile): Fil
   const file = { path: '', mode: text.startsWith('#!') ? 0o755 : 0o644 }
   const name = secretName ?? `${posix.basename(target).replace(/^\./, '').toUpperCase()}_FILE`
   const place = { node, name: target, wholeName: name, source: written }
-  checkScript(reader, node, written, text)
+  const mounted = { service: reader.service, node, written, target, text }
+  reader.findings.mounted.push(mounted)
   const answer = findAnswer(reader, local, text)
   if (answer === 'sealed') {
     const otherwise = reader.project.answerOf(path) === 'sealed' ? OR_PUBLIC : ''
@@ -148,13 +149,13 @@ export function readLocalFile(reader: Reader, node: Node, local: LocalFile): Fil
         node,
         `${written} holds a credential that controls the app’s releases or secrets. Remove that line.`,
       )
-    checkSealedFile(reader, node, written, text, otherwise)
+    checkSealedFile(reader, mounted, otherwise)
     reader.record(local, { kind: 'private' })
     const secret = { name, value: text, origin: fileOrigin(id), source: written }
     return { ...file, text: formatFile(reader, reader.secrets.mark(secret), place) }
   }
   reader.record(local, { kind: 'public', fingerprint: fingerprint(text) })
-  const isLiteral = checkPublicFile(reader, node, written, text)
+  const isLiteral = checkPublicFile(reader, mounted)
   if (answer === 'unasked') reader.differ('unasked', written)
   // The conversion goes on to find its other obstacles, but gives no manifest.
   if (answer === undefined)
@@ -164,7 +165,7 @@ export function readLocalFile(reader: Reader, node: Node, local: LocalFile): Fil
       line: node.line,
       text,
       isProgram: text.startsWith('#!'),
-      hasPlaceholder: hasPlaceholder(reader, text),
+      hasPlaceholder: hasPlaceholder(reader, mounted),
     })
   const origin = answer === 'unasked' ? answer : isNewSource(reader, local) ? 'new' : 'known'
   return { ...file, text: formatFile(reader, text, place, origin), isLiteral }

@@ -1,7 +1,7 @@
 /** What a conversion with an older `strict` has left in the lock file. Pure. @module */
 import { parseManifestFile } from '../../policy/prepare/pod.ts'
 import { asRecord } from '../../policy/prepare/resources.ts'
-import { findScriptFault } from './contents.ts'
+import { isBrokenShellScript } from './contents.ts'
 import { type Lock, manifestOf } from './lock.ts'
 import { listMentions } from './placeholders.ts'
 import { fileOrigin } from './sources.ts'
@@ -23,9 +23,13 @@ export function listOutdatedFiles(lock: Lock, sealed: ReadonlyMap<string, string
     .filter((one) => !one.isSetByName && one.origins.some((origin) => origins.includes(origin)))
     .map(({ name }) => [name, sealed.get(name) ?? ''] as const)
   const unfilled = [...textsOf(map?.binaryData, 'base64'), ...sealedFiles]
-  const isSecret = (name: string): boolean => lock.secrets.some((one) => one.name === name)
+  const isSecret = (name: string): boolean =>
+    sealed.has(name) || lock.secrets.some((one) => one.name === name)
+  // A key does not tell the file's language, so any file may be JavaScript.
   return [
-    ...unfilled.filter(([, text]) => listMentions(text, isSecret).some(({ isCode }) => !isCode)),
-    ...[...textsOf(map?.data, 'utf8'), ...unfilled].filter(([, text]) => findScriptFault(text)),
+    ...unfilled.filter(([, text]) =>
+      listMentions(text, isSecret, true).some(({ isCode }) => !isCode),
+    ),
+    ...[...textsOf(map?.data, 'utf8'), ...unfilled].filter(([, text]) => isBrokenShellScript(text)),
   ].map(([name]) => name)
 }

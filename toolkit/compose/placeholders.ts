@@ -5,18 +5,27 @@
  */
 import { PLACEHOLDER_START, placeholderOf } from '../../policy/placeholders.ts'
 import { isMnemonicName, MNEMONIC } from '../secrets/entries.ts'
+import type { MountedText } from './contents.ts'
 import type { Reader } from './reader.ts'
+import { dotenvSecret } from './secrets.ts'
 import type { Node } from './yaml.ts'
 
 /** `isExact`: the guard takes it for a placeholder. `isCode`: such as JavaScript's `${sealed.length}`. */
 type Mention = { name: string; line: number; isExact: boolean; isCode: boolean }
 
 const TOKEN = /[`\n]|\$\{sealed\.(\w{0,128})(\}?)/g
+/** Other formats use backticks too, such as Traefik's rules. */
+const JAVASCRIPT = /\.(?:[cm]?[jt]sx?|html?|vue|svelte)$/i
+const NODE_SCRIPT = /^#!.{0,256}\b(?:node|bun|deno|tsx)\b/
 const KEEP_CODE = `If that text is program code, put a space after its \${.`
 const PASS_WALLET = `For the wallet, write "${MNEMONIC}: sealed.${MNEMONIC}" under environment.`
 
 /** A mention that names no secret is a typo, unless it reads as a property in a template literal. */
-export function listMentions(text: string, isSecret: (name: string) => boolean): Mention[] {
+export function listMentions(
+  text: string,
+  isSecret: (name: string) => boolean,
+  isJavaScript = false,
+): Mention[] {
   if (!text.includes(PLACEHOLDER_START)) return []
   const mentions: Mention[] = []
   let [line, backticks, lineOfBacktick] = [1, 0, 0]
@@ -24,7 +33,7 @@ export function listMentions(text: string, isSecret: (name: string) => boolean):
     if (token === '\n') line++
     else if (token === '`') [backticks, lineOfBacktick] = [backticks + 1, line]
     else {
-      const isInLiteral = backticks % 2 === 1 || lineOfBacktick === line
+      const isInLiteral = isJavaScript && (backticks % 2 === 1 || lineOfBacktick === line)
       const isCode = !isSecret(name) && (name === 'length' || (isInLiteral && /[a-z]/.test(name)))
       mentions.push({ name, line, isExact: name !== '' && brace === '}', isCode })
     }
@@ -39,13 +48,20 @@ const secretTest =
     secrets.hasName(name) ||
     project.earlier?.sealed.has(name) === true
 
-export const hasPlaceholder = (reader: Reader, text: string): boolean =>
-  listMentions(text, secretTest(reader)).some(({ isCode }) => !isCode)
+function mentionsIn(reader: Reader, { written, target, text }: MountedText): Mention[] {
+  const isJavaScript =
+    [written, target].some((one) => JAVASCRIPT.test(one)) || NODE_SCRIPT.test(text)
+  return listMentions(text, secretTest(reader), isJavaScript)
+}
+
+export const hasPlaceholder = (reader: Reader, mounted: MountedText): boolean =>
+  mentionsIn(reader, mounted).some(({ isCode }) => !isCode)
 
 /** @returns Whether the guard must leave the file's `${sealed.` as it is. */
-export function checkPublicFile(reader: Reader, node: Node, file: string, text: string): boolean {
+export function checkPublicFile(reader: Reader, mounted: MountedText): boolean {
+  const { node, written: file } = mounted
   const isSecret = secretTest(reader)
-  const mentions = listMentions(text, isSecret)
+  const mentions = mentionsIn(reader, mounted)
   const first = mentions.find(({ isCode }) => !isCode)
   if (first === undefined) {
     for (const { name } of mentions.slice(0, 1))
@@ -69,28 +85,27 @@ export function checkPublicFile(reader: Reader, node: Node, file: string, text: 
     else if (isMnemonicName(name)) refuse(`has ${found}, which is never filled. ${PASS_WALLET}`)
     else if (value !== undefined && reader.project.controlsApp(name, value))
       refuse(`has ${found}, which controls the app’s releases or secrets. Remove it.`)
+    else if (value !== undefined && reader.secrets.nameOf(dotenvSecret(name, value)) !== name)
+      refuse(
+        `has ${found}, but ${name} of .env is sealed under another name. Rename the variable, in .env and in the file.`,
+      )
     else if (!isSecret(name)) reader.differ('placeholder-unset', `${found} in ${file}`)
   }
   return false
 }
 
 /**
- * @param text - Private, so a message quotes only the name of a secret.
+ * The text is private, so a message quotes only the name of a secret.
  * @param otherwise - A second remedy.
  */
-export function checkSealedFile(
-  reader: Reader,
-  node: Node,
-  file: string,
-  text: string,
-  otherwise = '',
-): void {
+export function checkSealedFile(reader: Reader, mounted: MountedText, otherwise = ''): void {
+  const { node, written: file, text } = mounted
   const isSecret = secretTest(reader)
   const whole = /^sealed\.(\w+)$/.exec(text.trim())?.[1]
   const isWhole = whole !== undefined && isSecret(whole)
   const { name, line } = isWhole
     ? { name: whole, line: 1 }
-    : (listMentions(text, isSecret).find(({ isCode }) => !isCode) ?? {})
+    : (mentionsIn(reader, mounted).find(({ isCode }) => !isCode) ?? {})
   if (name === undefined) return
   const found = isWhole ? `sealed.${name}` : placeholderOf(isSecret(name) ? name : '…')
   const remedy = isMnemonicName(name) ? PASS_WALLET : `Write the value itself there.${otherwise}`

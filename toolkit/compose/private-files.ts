@@ -59,6 +59,15 @@ export function loadPrivateFiles(
       findings.listedNames.add(key)
       for (const path of pathOf(entries?.get('file'))) findings.listed.set(path, kind)
     }
+  const granted = reader
+    .entries(services)
+    .flatMap((service) => reader.list(service.entries?.get('secrets')))
+    .map((node) => reader.forDecision(node.entries?.get('source') ?? node))
+  for (const { key, entries } of reader.entries(secrets)) {
+    const file = entries?.get('file')
+    const isMissing = pathOf(file).every((path) => project.entry(path).kind === 'missing')
+    if (file && isMissing && !granted.includes(key)) findings.straySecrets.push(file)
+  }
   const sealedOrigins = new Set(project.earlier?.sealedFiles.map(fileOrigin))
   // This checkout may have other private files than the one from which the secrets were sealed.
   for (const { name, origins } of project.earlier?.locked ?? []) {

@@ -16,6 +16,8 @@ export type Entry =
 export type Earlier = EarlierSecrets & {
   /** As in the lock file. */
   sealedFiles: readonly string[]
+  /** The absolute paths of the local ones, which a mount may now spell differently. */
+  sealedPaths?: readonly string[]
   mounts: readonly EarlierMount[]
   pod?: EarlierPod
   /**

@@ -9,6 +9,7 @@ import { printable } from '../../sdk/node/printable.ts'
 import { decodeText } from '../../sdk/node/text.ts'
 import { type Check, isEnforced } from '../chain/confirmations.ts'
 import { holdsCredential } from '../secrets/detector.ts'
+import type { MountedText } from './contents.ts'
 import type { Difference } from './differences.ts'
 import { type DotenvOptions, parseDotenv } from './dotenv.ts'
 import { interpolate, MAX_INTERPOLATED } from './interpolation.ts'
@@ -35,6 +36,9 @@ type Findings = {
   /** By path, the files under the top-level `secrets` and `configs`; and the names that they have there. */
   listed: Map<string, 'secrets' | 'configs'>
   listedNames: Set<string>
+  /** The paths under `secrets` that no service names, and that do not exist in the project. */
+  straySecrets: Node[]
+  mounted: MountedText[]
   newFiles: NewFile[]
   /** By id. */
   sources: Map<string, Source>
@@ -97,6 +101,8 @@ export class Reader {
       credentials: new Set(),
       listed: new Map(),
       listedNames: new Set(),
+      straySecrets: [],
+      mounted: [],
       newFiles: [],
       sources: new Map(),
       missing: new Set(),

@@ -4,7 +4,7 @@
  * @module
  */
 import { isMnemonicName, isVariableName, MNEMONIC } from '../secrets/entries.ts'
-import { dotenvNameOf } from './sources.ts'
+import { DOTENV, dotenvNameOf, variableOrigin } from './sources.ts'
 
 export type Secret = {
   /** Its name in `.env`, or the name that suits it best. */
@@ -85,6 +85,13 @@ export function createSecrets(names: ReadonlyMap<string, string>): Secrets {
     decisive,
   }
 }
+
+export const dotenvSecret = (name: string, value: string): Secret => ({
+  name,
+  value,
+  origin: variableOrigin(name),
+  source: DOTENV,
+})
 
 export function preferredName({ name }: Secret): string {
   if (isVariableName(name) && !isMnemonicName(name)) return name

@@ -1,8 +1,6 @@
 /** The mounted files of which nobody has said yet whether they are public. Pure. @module */
 import { posix } from 'node:path'
-import type { ImageConfig } from '../../policy/prepare/container.ts'
-import { findHostCode } from '../../policy/prepare/host-scripts.ts'
-import type { PodContainer } from '../../policy/prepare/pod-spec.ts'
+import { findHostCode, type Program } from '../../policy/prepare/host-scripts.ts'
 import { holdsCredential } from '../secrets/detector.ts'
 import { MAX_SECRETS_BYTES } from '../secrets/transaction.ts'
 import type { Reader } from './reader.ts'
@@ -37,21 +35,7 @@ const BYTES_OF_ENTRY = 200
 export const sealedSize = (text: string): number => Buffer.byteLength(text) + BYTES_OF_ENTRY
 
 /** Also a file without `#!` is a program if a command runs it, as in `python /app.py`. */
-export function markPrograms(
-  { findings, service }: Reader,
-  { command, args, workingDir, startupProbe, lifecycle }: PodContainer,
-  image: ImageConfig | undefined,
-): void {
-  const main = [
-    ...(command ?? image?.entrypoint ?? []),
-    ...(args ?? (command ? [] : (image?.cmd ?? []))),
-  ]
-  const others = [startupProbe, lifecycle?.postStart, lifecycle?.preStop]
-  const program = {
-    commands: [main, ...others.map((one) => one?.exec?.command ?? [])],
-    cwd: workingDir ?? image?.workingDir ?? '/',
-    path: undefined,
-  }
+export function markPrograms({ findings, service }: Reader, program: Program): void {
   for (const file of findings.newFiles)
     if (file.service === service && findHostCode(program, [file.target])) file.isProgram = true
 }

@@ -6,7 +6,7 @@ import type { DotenvOptions } from './dotenv.ts'
 import type { Project } from './project.ts'
 import { type Fields, type Reader, show } from './reader.ts'
 import { formatValue } from './sealing.ts'
-import { isWallet, MARK, type Secret } from './secrets.ts'
+import { dotenvSecret, isWallet, MARK } from './secrets.ts'
 import { DOTENV, variableOrigin } from './sources.ts'
 import type { Node } from './yaml.ts'
 
@@ -22,13 +22,6 @@ export function loadDotenv(reader: Reader): void {
   for (const [name, value] of values)
     reader.dotenv.set(name, { value, marker: reader.secrets.mark(dotenvSecret(name, value)) })
 }
-
-export const dotenvSecret = (name: string, value: string): Secret => ({
-  name,
-  value,
-  origin: variableOrigin(name),
-  source: DOTENV,
-})
 
 /** Whether a variable of `.env` is sealed although no container gets it, for code with the SDK. */
 export const isImported = (

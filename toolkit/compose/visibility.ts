@@ -2,8 +2,9 @@
 import { posix } from 'node:path'
 import { isSealed } from '../../policy/prepare/resources.ts'
 import { fingerprint } from '../chain/release-info.ts'
-import type { Location, Reader } from './reader.ts'
+import { type Location, type Reader, show } from './reader.ts'
 import { mountId } from './sealing.ts'
+import { fileOrigin, isBelow } from './sources.ts'
 
 /** `unasked`: public, because `init` had no terminal. */
 export type Answer = 'sealed' | 'public' | 'unasked'
@@ -28,17 +29,46 @@ const SECRETS_FOLDER = /(?:^|\/)\.?secrets\//
 export function findAnswer(reader: Reader, file: LocalFile, text: string): Answer | undefined {
   const { project, findings, service } = reader
   const asksUser = reader.enforces('file-answers')
-  const listed = asksUser ? findings.listed.get(file.path) : undefined
-  if (file.secretName !== undefined || listed === 'secrets') return 'sealed'
-  const wasSealed = [file.id, mountId(service, file.target)].some((one) =>
-    findings.sealedFiles.has(one),
-  )
+  const lists = asksUser ? [...findings.listed] : []
+  // A folder can be sealed as a whole. It cannot be public as a whole: a later file is a new question.
+  const isSecret = lists.some(([path, key]) => key === 'secrets' && isBelow(`${file.path}/`, path))
+  const isConfig = lists.some(([path, key]) => key === 'configs' && path === file.path)
+  if (file.secretName !== undefined || isSecret) return 'sealed'
+  const wasSealed =
+    [file.id, mountId(service, file.target)].some((one) => findings.sealedFiles.has(one)) ||
+    (asksUser && project.earlier?.sealedPaths?.includes(file.path))
   if (wasSealed || isKeyFile(reader, file, text)) {
-    if (listed === 'configs') reader.differ('sealed-config', file.written)
+    if (isConfig) reader.differ('sealed-config', file.written)
     return 'sealed'
   }
   const isKnown = asksUser ? wasPublic(reader, file, text) : !isNewSource(reader, file)
-  return listed === 'configs' || isKnown ? 'public' : project.answerOf(file.path)
+  return isConfig || isKnown ? 'public' : project.answerOf(file.path)
+}
+
+/** A copy or link of a file that this conversion seals is sealed too, when the conversion is repeated. */
+export function sealCopies(reader: Reader): void {
+  if (!reader.enforces('file-answers')) return
+  const { sources, sealedFiles } = reader.findings
+  const sealed = [...reader.secrets.named.values()].flatMap(({ origin, value = '' }) =>
+    origin.startsWith(fileOrigin('')) && value.trim() !== '' ? fingerprint(value) : [],
+  )
+  for (const one of sources.values())
+    if (sealed.includes(one.fingerprint ?? '')) sealedFiles.add(one.id)
+}
+
+/** A user who has mistyped the path believes that a public file is sealed, and may write a password into it. */
+export function checkStraySecrets(reader: Reader): void {
+  const { sources, straySecrets } = reader.findings
+  const { publicFiles = [], mayPublish = true } = reader.project.earlier ?? {}
+  const known = new Set(publicFiles.map((one) => one.fingerprint))
+  const hasNewText = [...sources.values()].some(
+    (one) => one.kind === 'public' && !known.has(one.fingerprint),
+  )
+  for (const node of straySecrets) {
+    const message = `${show(node.text)} under "secrets" is no file of the project, so that entry seals nothing. Correct the path, or delete the entry.`
+    if (hasNewText && !mayPublish) reader.refuseIfStrict('file-answers', node, message)
+    else reader.differ('tolerated', message)
+  }
 }
 
 export function isNewSource({ project }: Reader, { id, path }: Location): boolean {

@@ -115,6 +115,37 @@ describe('without a terminal', () => {
 })
 
 describe('an answer', () => {
+  it('under secrets may name a folder, and stops an import if it names nothing', async () => {
+    const app = mounting({ 'conf/users': 'none' })
+    await app.answer(INIT, 'public')
+    app.edit('compose.yaml', /$/, 'secrets: { a: { file: ./users } }')
+    expect(await app.run(IMPORT)).toContain('seals nothing')
+    app.files['conf/users'] = USERS
+    expect(await app.refused(IMPORT)).toContain('seals nothing')
+    app.edit('compose.yaml', './users', './conf')
+    await app.run(IMPORT)
+    expect(app.committed()).not.toContain(VALUE)
+  })
+
+  it('that seals a file seals its copy too', async () => {
+    const app = mounting(
+      { 'conf/a': USERS, 'conf/b': USERS },
+      '',
+      'configs: { b: { file: conf/b } }',
+    )
+    await app.answer(INIT, '')
+    expect(app.committed()).not.toContain(VALUE)
+  })
+
+  it('that seals a file outlasts another spelling of its path', async () => {
+    const compose = composeOf('volumes: ["./${FILE}:/etc/a"]')
+    const app = strictApp({ 'compose.yaml': compose, '.env': 'FILE=a', a: 'a' })
+    await app.answer(INIT, '')
+    Object.assign(app.files, { 'compose.yaml': composeOf('volumes: [./a:/etc/b]'), a: USERS })
+    await app.run(INIT)
+    expect(app.committed()).not.toContain(VALUE)
+  })
+
   it.each(['.env', 'secrets set'])('does not pass to the file that %s names later', async (way) => {
     const compose = composeOf('volumes: ["./${FILE}:/etc/a"]')
     const app = strictApp({ 'compose.yaml': compose, '.env': 'FILE=a', a: 'a', users: USERS })

@@ -15,6 +15,7 @@ describe('a placeholder', () => {
     '\ufeffkey = ${sealed.KEY}',
     'const key = `${sealed.lower}`',
     'key: ${sealed.typo}',
+    'rule: Header(`X-Key`, `${sealed.key}`)',
     'const key = `${sealed.TYPO}`',
   ])('in the public file %j is left to the guard', (a) => {
     expect(convert(MOUNT, { ...ENV, a }).object('ConfigMap').data).toEqual({ a })
@@ -52,25 +53,47 @@ describe('a placeholder', () => {
     expect(folder.pod().app?.['/etc/a']).toBe('key: example-value')
   })
 
+  it('does not get another source’s secret of the same name', async () => {
+    const folder = strictApp({
+      'compose.yaml': app('volumes: [./a:/etc/a]\nenv_file: b'),
+      a: '',
+      b: 'KEY=of-b',
+    })
+    await folder.run(INIT)
+    Object.assign(folder.files, ENV, { a: 'key: ${sealed.KEY}' })
+    expect(await folder.refused(IMPORT)).toContain('Rename the variable')
+    for (const path of ['.env', 'a']) folder.edit(path, 'KEY', 'OWN')
+    await folder.run(IMPORT)
+    expect(folder.pod().app?.['/etc/a']).toBe('key: example-value')
+  })
+
   it('is not confused with JavaScript', async () => {
-    const a = 'log(`${sealed.length} of\n${sealed.box.size} ${a ? `${sealed.map(f)}` : ""}`)'
+    const a =
+      '#!/usr/bin/env node\nlog(`${sealed.length} of\n${sealed.box.size} ${a ? `${sealed.map(f)}` : ""}`)'
     const folder = strictApp({ 'compose.yaml': MOUNT, ...ENV, a })
     await folder.run(INIT)
     expect(await folder.run(PREPARE)).not.toContain('VARIABLE_PLACEHOLDER')
     expect(folder.pod().app?.['/etc/a']).toBe(a)
+    const page = (text: string) =>
+      convert(app('volumes: [./a:/a.js]'), { ...ENV, a: text }).object('ConfigMap')
+    expect(page('`${sealed.box}`').data).toBeUndefined()
+    for (const text of ['`${sealed.lower}`', '`${sealed.TYPO}`', '"${sealed.typo}"'])
+      expect(page(text).binaryData).toBeUndefined()
     expect(convert(SECRET, { a }).secrets.get('A')).toBe(a)
   })
 })
 
 it.each([
-  ['#!/bin/sh\r\nexec app\r\n', 'CRLF'],
-  ['\ufeff#!/bin/sh\n', 'BOM'],
-])('the script %j is refused, and an older app gets a warning', (a, cause) => {
-  for (const text of [MOUNT, SECRET]) {
-    expect(obstaclesOf(text, { a }).join()).toContain(cause)
-    expect(convert(text, { a }, OLDER).said).toContain(cause)
-  }
-  expect(obstaclesOf(MOUNT, { a: '#!/bin/sh\nprintf "\r\n"' })).toEqual([])
+  ['#!/bin/sh\r\nexec app\r\n', 'other', 'CRLF', true],
+  ['#!/usr/bin/env bash\r\n', 'bash /a', 'CRLF', true],
+  ['#!/usr/bin/python\r\n', './a', 'CRLF', true],
+  ['#!/usr/bin/python\r\n', 'python /a', 'CRLF', false],
+  ['\ufeff#!/bin/sh\n', '/a', 'BOM', true],
+])('the script %j, with the command %s and %s, is refused: %s', (a, command, cause, isRefused) => {
+  const text = app(`volumes: [./a:/a]\ncommand: ${command}`)
+  expect(obstaclesOf(text, { a }).join().includes(cause)).toBe(isRefused)
+  expect(convert(text, { a }, OLDER).said).toContain(cause)
+  expect(obstaclesOf(text, { a: '#!/bin/sh\nprintf "\r\n"' })).toEqual([])
 })
 
 it.each(['#!/bin/sh\r\n', 'key: ${sealed.KEY}'])(

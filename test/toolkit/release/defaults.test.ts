@@ -57,7 +57,7 @@ test('prepare points to the porting guide for a Compose file', async () => {
   const { code, said } = await checkout({
     'pod.yaml': 'services:\n  app: { image: a }\n',
   }).prepare()
-  expect([code, said]).toEqual([2, expect.stringContaining('docs/how-to/port-an-app.md')])
+  expect([code, said]).toEqual([2, expect.stringContaining('docs/how-to/compose.md')])
 })
 
 test('a placeholder image is refused outside a devnet, and stands for no real digest', async () => {

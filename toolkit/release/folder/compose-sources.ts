@@ -154,7 +154,7 @@ function refuseOutdated(app: LockedApp, sealed: OpenVariables | undefined): void
   if (files.length > 0)
     throw new UsageError(
       printable(
-        `the last conversion has an unfilled placeholder, or a script with CRLF or a BOM, in ${files.join(', ')}. Nothing was changed. Run "${formatInit(app)}".`,
+        `the last conversion has an unfilled placeholder, or a script with CRLF, in ${files.join(', ')}. Nothing was changed. Run "${formatInit(app)}".`,
       ),
     )
 }
