@@ -1,12 +1,12 @@
 import { expect, test } from 'vitest'
 import {
-  result,
-  withNoticesLast,
   formatNotice,
   note,
+  result,
   tellUser,
   warning,
   warnUser,
+  withNoticesLast,
 } from '../../toolkit/notices.ts'
 
 test('a user’s text can neither steer the terminal nor begin a line', () => {

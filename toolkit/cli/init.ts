@@ -5,15 +5,15 @@ import { RPC_VARIABLE } from '../../kms/network/providers.ts'
 import { shellWord } from '../../sdk/node/shell.ts'
 import { type Io, readIfThere, UsageError } from '../io.ts'
 import { readNetwork } from '../network/open.ts'
+import { tellUser, withNoticesLast } from '../notices.ts'
 import { LOCK_FILE } from '../release/folder/compose-lock.ts'
 import { convertAgain } from '../release/init/again.ts'
 import { initApp } from '../release/init/app.ts'
 import type { InitAppOptions } from '../release/init/flags.ts'
 import { DEFAULT_ENV_FILE, DEFAULT_MANIFEST } from '../release/prepare/deployment.ts'
 import { GUEST_FILE } from '../release/prepare/prepare.ts'
-import { describeSigner, findDefaultSigner } from './default-signer.ts'
-import { tellUser, withNoticesLast } from '../notices.ts'
 import { wrap } from '../terminal.ts'
+import { describeSigner, findDefaultSigner } from './default-signer.ts'
 
 export async function init(io: Io, folder: string, options: InitAppOptions): Promise<void> {
   const { compose } = options

@@ -6,6 +6,7 @@
 import type { ImageConfig } from '../../policy/prepare/container.ts'
 import { describeLargeParts } from '../../policy/prepare/large-parts.ts'
 import type { PodContainer } from '../../policy/prepare/pod-spec.ts'
+import type { Notice } from '../notices.ts'
 import { convertCommand, convertHealthCheck, convertHooks } from './commands.ts'
 import { checkScripts, programOf } from './contents.ts'
 import { reportDataKeys } from './data-keys.ts'
@@ -35,7 +36,6 @@ import { formatVariables, importDotenv, loadDotenv, readVariables } from './vari
 import { checkStraySecrets, sealCopies } from './visibility.ts'
 import { convertVolumes, mountsClaim } from './volumes.ts'
 import { MERGE_FIRST, parseYaml, SyntaxFault } from './yaml.ts'
-import { type Notice } from '../notices.ts'
 
 export type Conversion = {
   /** The Deployment's name. */

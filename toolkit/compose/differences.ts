@@ -1,6 +1,7 @@
 /** What `init` says about each way in which the pod differs from the Compose file. @module */
-import { MERGE_FIRST } from './yaml.ts'
+
 import { type Notice, note, result, warning } from '../notices.ts'
+import { MERGE_FIRST } from './yaml.ts'
 
 const GUIDE = 'docs/how-to/port-an-app.md'
 const COMPOSE_GUIDE = 'docs/how-to/compose.md'

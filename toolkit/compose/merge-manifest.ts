@@ -3,6 +3,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { parseManifestFile } from '../../policy/prepare/pod.ts'
 import { asRecord } from '../../policy/prepare/resources.ts'
 import type { YamlDocument } from '../../policy/yaml/pod-yaml.ts'
+import { type Notice, note } from '../notices.ts'
 import { adoptionBase } from './adoption.ts'
 import {
   type Fields,
@@ -14,7 +15,6 @@ import {
   type Versions,
 } from './merge.ts'
 import { listOf, podOf, withPod } from './objects.ts'
-import { type Notice, note } from '../notices.ts'
 
 const WORKLOAD = 'Deployment'
 /** Tells an init container from the others while both are in one list. */

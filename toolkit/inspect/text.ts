@@ -51,14 +51,14 @@ export function formatReport(
   ]
   const width = Math.max('unknown'.length, ...report.rows.map((row) => nameResult(row).length))
   const indent = ' '.repeat(width + 14)
-  const fit = (text: string): string => wrap(indent + text, columns, indent.length).trimStart()
+  const wrapRow = (text: string): string => wrap(indent + text, columns, indent.length).trimStart()
   for (const row of report.rows) {
     const { name, result, reason } = row
     const warnings = row.warnings.filter((one) => !(isBrief && isSaidBelow(report, row, one)))
     const all = listDetails(report, row, isBrief)
     lines.push(
-      `${paint(STYLES[result], nameResult(row).padEnd(width))}  ${paint('bold', name.padEnd(10))}  ${fit(reason)}`,
-      ...warnings.map((warning) => `${indent}${paint('yellow', fit(`warning: ${warning}`))}`),
+      `${paint(STYLES[result], nameResult(row).padEnd(width))}  ${paint('bold', name.padEnd(10))}  ${wrapRow(reason)}`,
+      ...warnings.map((warning) => `${indent}${paint('yellow', wrapRow(`warning: ${warning}`))}`),
       ...layoutColumns(all).map((line) => `${indent}${paint('dim', line)}`),
     )
   }

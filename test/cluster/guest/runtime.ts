@@ -60,7 +60,10 @@ async function createSandbox(): Promise<number> {
   const root = { path: `${pod}/pause/rootfs` }
   fs.writeFileSync(`${pod}/pause/config.json`, JSON.stringify({ ...spec, root, annotations }))
   const flags = ['--pid', '1', '--reason-fd', '2', '--cdi-folder', `${pod}/cdi`, ...guardFlags]
-  execFileSync(process.execPath, [helper, 'guard', ...flags], { cwd: `${pod}/pause`, stdio: 'pipe' })
+  execFileSync(process.execPath, [helper, 'guard', ...flags], {
+    cwd: `${pod}/pause`,
+    stdio: 'pipe',
+  })
   while (!fs.existsSync(`${pod}/guard/logs.sock`)) await sleep(50)
   return spawnSync('runc', args, { stdio: 'inherit' }).status ?? 1
 }

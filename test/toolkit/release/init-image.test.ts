@@ -2,6 +2,7 @@ import { expect, test } from 'vitest'
 import { parse } from 'yaml'
 import type { Io } from '../../../toolkit/io.ts'
 import { draftDeployment, safeSettings } from '../../../toolkit/release/init/image.ts'
+import { describeLimits } from '../../../toolkit/release/init/limits.ts'
 import {
   askDisclosure,
   warnOfEnvInGit,
@@ -10,7 +11,6 @@ import {
 import { formatDeployment } from '../../../toolkit/release/prepare/deployment.ts'
 import { devAddress, devKey } from '../../../toolkit/sim/contracts/deploy.ts'
 import { checkout, type Files, readerOf } from './kit.ts'
-import { describeLimits } from '../../../toolkit/release/init/limits.ts'
 
 function world(files: Files = {}, answers: string[] = []) {
   const said: string[] = []

@@ -19,10 +19,10 @@ import { startMcl } from '../../../sdk/crypto/mcl.ts'
 import { isEigenxError } from '../../../sdk/errors.ts'
 import { readTextFileBounded, writePrivateFile } from '../../../sdk/node/files.ts'
 import { systemReason } from '../../io.ts'
+import { noteUser, warnUser } from '../../notices.ts'
 import { requestAppKey } from './app-key.ts'
 import type { CLIENT_COMMANDS } from './flags.ts'
 import { type Connection, readOperators } from './operators.ts'
-import { noteUser, warnUser } from '../../notices.ts'
 
 type Options<Name extends keyof typeof CLIENT_COMMANDS> = Given<
   (typeof CLIENT_COMMANDS)[Name]['flags']

@@ -22,8 +22,8 @@ import type { Address } from '../../../sdk/chain/types.ts'
 import { G2_BYTES, thresholdOf } from '../../../sdk/crypto/bls.ts'
 import { EigenxError, isEigenxError, refusalAsNothing } from '../../../sdk/errors.ts'
 import { requestWithRetry } from '../../../sdk/http/retry.ts'
-import type { CLIENT_FLAGS } from './flags.ts'
 import { noteUser } from '../../notices.ts'
+import type { CLIENT_FLAGS } from './flags.ts'
 
 export type Connection = Given<typeof CLIENT_FLAGS>
 /** `isGo`: its operators run eigenx-kms-go. */

@@ -23,13 +23,13 @@ import {
 } from '../../compose/sources.ts'
 import { MAX_COMPOSE_BYTES } from '../../compose/yaml.ts'
 import { type Io, readIfThere, UsageError } from '../../io.ts'
+import { type Notice, note, tellUser, warning } from '../../notices.ts'
 import type { SecretsFiles } from '../../secrets/transaction.ts'
 import { type OpenVariables, openVariables } from '../../secrets/variables.ts'
 import { readSettings, settingsPath } from '../../settings/settings.ts'
 import { fromHere, readEntry } from './compose-entries.ts'
 import { LOCK_FILE, readAppLock } from './compose-lock.ts'
 import { POD_FILE } from './folder.ts'
-import { type Notice, note, warning, tellUser } from '../../notices.ts'
 
 export const COMPOSE_FILE = { field: 'a Compose file', maxBytes: MAX_COMPOSE_BYTES }
 

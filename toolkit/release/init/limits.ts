@@ -1,11 +1,11 @@
 /** What the host can do to a new app, which its developer must know before the first release. Pure. @module */
 import { parsePod } from '../../../policy/prepare/pod.ts'
+import { isSealed } from '../../../policy/prepare/resources.ts'
 import { unlessRefused } from '../../../sdk/errors.ts'
 import { type Notice, note, warning } from '../../notices.ts'
 import { isMnemonicName } from '../../secrets/entries.ts'
-import { describeVolumeKeys, listVolumeUsers } from '../prepare/volume-keys.ts'
-import { isSealed } from '../../../policy/prepare/resources.ts'
 import { secretNamedBy } from '../../secrets/references.ts'
+import { describeVolumeKeys, listVolumeUsers } from '../prepare/volume-keys.ts'
 
 const VOLUME =
   'the host can read and replace the volume’s files if the app stores data that the host sends, as every public app does. See docs/how-to/use-a-persistent-volume.md.'

@@ -17,9 +17,9 @@ import { DISCLOSED_FILES, DISCLOSURE, declaredEnv } from '../../chain/release-in
 import { findCredential } from '../../secrets/detector.ts'
 import type { Settings } from '../folder/base.ts'
 import { listPlainValues, type PlainValue } from '../folder/plain-values.ts'
+import { listOtherSettings } from './other-settings.ts'
 import type { Plan } from './plan.ts'
 import { compareSidecars, warnOfPlainPorts } from './plan-https.ts'
-import { listOtherSettings } from './other-settings.ts'
 
 export const PUBLIC_MARK = '  (public)'
 const HIDDEN = '[looks like a credential]'

@@ -8,12 +8,12 @@ import { DEFAULT_PATH } from '../../../policy/prepare/environment.ts'
 import { CDI_VARIABLE, VOLUME_CDI_KIND } from '../../../policy/volume-device.ts'
 import type { Approvals } from '../../chain/changes.ts'
 import { DISCLOSURE } from '../../chain/release-info.ts'
+import { shorten } from '../../terminal.ts'
 import { HELPER_ACCESS } from '../plan/plan-helper-access.ts'
 import { PUBLIC_MARK } from '../plan/plan-pod.ts'
 import { OPEN_PORTS } from '../plan/plan-ports.ts'
 import { DERIVED_WALLET } from '../plan/plan-secrets.ts'
 import { describePlan, type PlanLine } from './outcome-text.ts'
-import { shorten } from '../../terminal.ts'
 
 /** Every pod of `init` has these. */
 const DEFAULT_ACCESS = ['hostname', 'kubernetes_links'].map(

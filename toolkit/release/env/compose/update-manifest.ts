@@ -7,12 +7,12 @@ import { type Lock, manifestOf } from '../../../compose/lock.ts'
 import type { Conflict } from '../../../compose/merge.ts'
 import { describeOverrides, mergeManifest, shortenPath } from '../../../compose/merge-manifest.ts'
 import { type Io, rewriteInput, rewriteText, UsageError, writeOutput } from '../../../io.ts'
+import { type Notice, note, tellUser, warning } from '../../../notices.ts'
 import type { PrepareTable } from '../../../settings/prepare-options.ts'
 import { readSettingsText, settingsPath } from '../../../settings/settings.ts'
 import { setTomlValue } from '../../../toml-edit.ts'
 import { DEFAULT_MANIFEST } from '../../prepare/deployment.ts'
 import { listTcpPorts } from '../../prepare/https-port.ts'
-import { type Notice, note, warning, tellUser } from '../../../notices.ts'
 
 const MAX_SHOWN = 200
 const MAX_LISTED = 50
