@@ -75,13 +75,13 @@ test('a new image is one line at a terminal, and a dry run has the whole plan', 
 test('a later plan at a terminal hides no disclosure, loss of data or power of the host', async () => {
   const { app } = await deployed(true)
   app.edit('compose.yaml', 'environment:', 'environment:\n      LEVEL: debug')
-  app.edit('compose.yaml', 'LEVEL:', `LONG: ${'word '.repeat(50)}end\n      LEVEL:`)
+  app.edit('compose.yaml', 'LEVEL:', `LONG: ${'x=1, '.repeat(50)}end\n      LEVEL:`)
   app.edit('compose.yaml', '    volumes: [db:/data]', '    ports: ["5432:5432"]')
   app.edit('eigenx.release.toml', '["app"]', '["app", "db"]\nallow_logs = true')
   const said = await app.refused(DEPLOY)
   for (const line of [
     /\+ variable app.env.LEVEL +debug +\(public\)/,
-    /word end +\(public\)/,
+    /x=1, end +\(public\)/,
     /- volume .*needs --remove-volume data/,
     /~ access .*5432/,
     /~ access .*keys and secrets: app, db \(before: app\)/,

@@ -123,7 +123,11 @@ test.each([
   'with a volume (%s), %j and helper_access %j, init warns of %s',
   (hasVolume, names, helperAccess, risk) => {
     const volume = hasVolume ? { path: '/data', isBlock: false } : undefined
-    const notices = describeLimits(formatDeployment('app', names, { volume }), {
+    const manifest = formatDeployment('app', ['SECRET'], { volume }).replace(
+      'sealed.SECRET',
+      `sealed.${names[0] ?? 'SECRET'}`,
+    )
+    const notices = describeLimits(manifest, {
       hasHttps: false,
       helperAccess,
     })

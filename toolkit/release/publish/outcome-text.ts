@@ -57,7 +57,10 @@ export function describePlan(
   const missing = missingFlags(changes, approvals)
   const lines = changes.map(({ action, subject, name, detail, otherSettings, code, requires }) => {
     const text = subject === 'host' && detail ? adviseSettings(detail) : detail
-    const short = text?.replace(/\b([0-9a-f]{12})[0-9a-f]{76,}([0-9a-f]{8})\b/g, '$1…$2')
+    const short =
+      subject !== 'pin'
+        ? text
+        : text?.replace(/\b([0-9a-f]{12})[0-9a-f]{76,}([0-9a-f]{8})\b/g, '$1…$2')
     const flag =
       requires && `(${missing.includes(requires) ? 'needs' : 'confirmed with'} ${requires})`
     const others = otherSettings?.length && `(changes ${otherSettings.join(', ')})`
