@@ -65,8 +65,8 @@ export function loadPrivateFiles(
     .map((node) => reader.forDecision(node.entries?.get('source') ?? node))
   for (const { key, entries } of reader.entries(secrets)) {
     const file = entries?.get('file')
-    const isMissing = pathOf(file).every((path) => project.entry(path).kind === 'missing')
-    if (file && isMissing && !granted.includes(key)) findings.straySecrets.push(file)
+    const path = pathOf(file).find((one) => project.entry(one).kind !== 'missing')
+    if (file && !granted.includes(key)) findings.straySecrets.push({ node: file, path })
   }
   const sealedOrigins = new Set(project.earlier?.sealedFiles.map(fileOrigin))
   // This checkout may have other private files than the one from which the secrets were sealed.

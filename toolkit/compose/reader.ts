@@ -36,8 +36,8 @@ type Findings = {
   /** By path, the files under the top-level `secrets` and `configs`; and the names that they have there. */
   listed: Map<string, 'secrets' | 'configs'>
   listedNames: Set<string>
-  /** The paths under `secrets` that no service names, and that do not exist in the project. */
-  straySecrets: Node[]
+  /** The paths under `secrets` that no service names, and that have sealed no mounted file so far. */
+  straySecrets: { node: Node; path: string | undefined }[]
   mounted: MountedText[]
   newFiles: NewFile[]
   /** By id. */

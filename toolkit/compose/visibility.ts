@@ -33,6 +33,9 @@ export function findAnswer(reader: Reader, file: LocalFile, text: string): Answe
   // A folder can be sealed as a whole. It cannot be public as a whole: a later file is a new question.
   const isSecret = lists.some(([path, key]) => key === 'secrets' && isBelow(`${file.path}/`, path))
   const isConfig = lists.some(([path, key]) => key === 'configs' && path === file.path)
+  findings.straySecrets = findings.straySecrets.filter(
+    ({ path }) => path === undefined || !isBelow(`${file.path}/`, path),
+  )
   if (file.secretName !== undefined || isSecret) return 'sealed'
   const wasSealed =
     [file.id, mountId(service, file.target)].some((one) => findings.sealedFiles.has(one)) ||
@@ -64,9 +67,12 @@ export function checkStraySecrets(reader: Reader): void {
   const hasNewText = [...sources.values()].some(
     (one) => one.kind === 'public' && !known.has(one.fingerprint),
   )
-  for (const node of straySecrets) {
-    const message = `${show(node.text)} under "secrets" is no file of the project, so that entry seals nothing. Correct the path, or delete the entry.`
-    if (hasNewText && !mayPublish) reader.refuseIfStrict('file-answers', node, message)
+  for (const { node, path } of straySecrets) {
+    // An existing file may serve a build, or a service of another profile.
+    const exists = path !== undefined
+    if (exists && !hasNewText) continue
+    const message = `${show(node.text)} under "secrets" is ${exists ? 'mounted by no service' : 'no file of the project'}, so that entry seals nothing. Correct the path, or delete the entry.`
+    if (hasNewText && !mayPublish && !exists) reader.refuseIfStrict('file-answers', node, message)
     else reader.differ('tolerated', message)
   }
 }

@@ -127,6 +127,25 @@ describe('an answer', () => {
     expect(app.committed()).not.toContain(VALUE)
   })
 
+  it('under secrets gets a warning if it names another file than the mounted one', async () => {
+    const top = 'secrets: { a: { file: ./users } }'
+    const app = mounting({ 'conf/users': 'none', 'conf/a': 'a', users: 'other' }, '', top)
+    expect(await app.run(INIT)).toContain('mounted by no service')
+    app.edit('compose.yaml', './users', './conf/users')
+    app.files['conf/a'] = 'b'
+    expect(await app.run(IMPORT)).not.toContain('seals nothing')
+  })
+
+  it('that is lost with the lock file lets no conflict quote the file', async () => {
+    const app = mounting({ 'conf/users': 'none' })
+    await app.answer(INIT, 'public')
+    Reflect.deleteProperty(app.files, LOCK)
+    app.files['conf/users'] = USERS
+    const said = await app.refused(INIT)
+    expect(said).toContain('the mounted file has another text')
+    expect(said).not.toContain(VALUE)
+  })
+
   it('that seals a file seals its copy too', async () => {
     const app = mounting(
       { 'conf/a': USERS, 'conf/b': USERS },

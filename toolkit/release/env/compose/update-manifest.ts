@@ -39,7 +39,12 @@ export async function updateManifest(io: Io, update: Update): Promise<void> {
   const merged = mergeManifest({ base, ours: manifest, theirs: conversion.manifest })
   const say = (notice: Notice): void => tellUser(io, notice)
   if (merged.conflicts.length > 0) {
-    const lines = merged.conflicts.slice(0, MAX_LISTED).map((one) => describe(one, path, file))
+    const lines = merged.conflicts.slice(0, MAX_LISTED).map((one) =>
+      // Without a lock file, nothing says that the local file is the one that was public.
+      lock === undefined && one.path.startsWith('ConfigMap')
+        ? `- ${one.path}: the mounted file has another text, which may be private`
+        : describe(one, path, file),
+    )
     throw new UsageError(
       printableLines(
         [
