@@ -67,11 +67,15 @@ export function checkStraySecrets(reader: Reader): void {
   const hasNewText = [...sources.values()].some(
     (one) => one.kind === 'public' && !known.has(one.fingerprint),
   )
+  const hasPublicFile = [...sources.values()].some((one) => one.kind === 'public')
   for (const { node, path } of straySecrets) {
-    // An existing file may serve a build, or a service of another profile.
     const exists = path !== undefined
-    if (exists && !hasNewText) continue
-    const message = `${show(node.text)} under "secrets" is ${exists ? 'mounted by no service' : 'no file of the project'}, so that entry seals nothing. Correct the path, or delete the entry.`
+    if (exists && !hasPublicFile) continue
+    const fault = exists
+      ? 'is mounted by no service. If you meant to seal a mounted file, correct the path'
+      : 'is no file of the project, so that entry seals nothing. Correct the path, or delete the entry'
+    const message = `${show(node.text)} under "secrets" ${fault}.`
+    // An existing file may serve a build, or a service of another profile.
     if (hasNewText && !mayPublish && !exists) reader.refuseIfStrict('file-answers', node, message)
     else reader.differ('tolerated', message)
   }

@@ -128,12 +128,14 @@ describe('an answer', () => {
   })
 
   it('under secrets gets a warning if it names another file than the mounted one', async () => {
-    const top = 'secrets: { a: { file: ./users } }'
-    const app = mounting({ 'conf/users': 'none', 'conf/a': 'a', users: 'other' }, '', top)
-    expect(await app.run(INIT)).toContain('mounted by no service')
+    const app = mounting({ 'conf/users': 'none', 'conf/a': 'a', users: 'other' })
+    await app.run(INIT)
+    app.edit('compose.yaml', /$/, 'secrets: { a: { file: ./users } }')
+    for (const command of [IMPORT, INIT])
+      expect(await app.run(command)).toContain('mounted by no service')
     app.edit('compose.yaml', './users', './conf/users')
     app.files['conf/a'] = 'b'
-    expect(await app.run(IMPORT)).not.toContain('seals nothing')
+    expect(await app.run(IMPORT)).not.toContain('mounted by no service')
   })
 
   it('that is lost with the lock file lets no conflict quote the file', async () => {

@@ -42,7 +42,7 @@ export async function updateManifest(io: Io, update: Update): Promise<void> {
     const lines = merged.conflicts.slice(0, MAX_LISTED).map((one) =>
       // Without a lock file, nothing says that the local file is the one that was public.
       lock === undefined && one.path.startsWith('ConfigMap')
-        ? `- ${one.path}: the mounted file has another text, which may be private`
+        ? `- ${one.path}: the mounted file has another text. If that text is private, do not copy it: restore the lock file, and list the file under "secrets"`
         : describe(one, path, file),
     )
     throw new UsageError(
