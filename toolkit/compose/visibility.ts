@@ -29,8 +29,8 @@ const SECRETS_FOLDER = /(?:^|\/)\.?secrets\//
 export function findAnswer(reader: Reader, file: LocalFile, text: string): Answer | undefined {
   const { project, findings, service } = reader
   const asksUser = reader.enforces('file-answers')
-  const lists = asksUser ? [...findings.listed] : []
-  // A folder can be sealed as a whole. It cannot be public as a whole: a later file is a new question.
+  const lists = [...findings.listed].filter(([path]) => asksUser || path !== file.path)
+  // A folder can be sealed as a whole, with any `strict`. It cannot be public as a whole: a later file is a new question.
   const isSecret = lists.some(([path, key]) => key === 'secrets' && isBelow(`${file.path}/`, path))
   const isConfig = lists.some(([path, key]) => key === 'configs' && path === file.path)
   findings.straySecrets = findings.straySecrets.filter(

@@ -1,7 +1,7 @@
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: Compose's syntax
 import { describe, expect, it } from 'vitest'
 import type { Files } from '../release/kit.ts'
-import { IMPORT, INIT, LOCK, PREPARE, pasteOf, strictApp } from './follow-kit.ts'
+import { converted, IMPORT, INIT, LOCK, PREPARE, pasteOf, strictApp } from './follow-kit.ts'
 import { attempt, app as composeOf } from './kit.ts'
 
 const VALUE = 'Xq7madeUp4Tz9Lw2Rb6Vn'
@@ -136,6 +136,12 @@ describe('an answer', () => {
     app.edit('compose.yaml', './users', './conf/users')
     app.files['conf/a'] = 'b'
     expect(await app.run(IMPORT)).not.toContain('mounted by no service')
+  })
+
+  it('under secrets seals a folder with an older strict too', async () => {
+    const compose = composeOf('volumes: ["./conf:/etc/app:ro"]', 'secrets: { a: { file: ./conf } }')
+    const app = await converted({ 'compose.yaml': compose, 'conf/users': USERS })
+    expect(app.committed()).not.toContain(VALUE)
   })
 
   it('that is lost with the lock file lets no conflict quote the file', async () => {
