@@ -140,7 +140,7 @@ describe('an answer', () => {
 
   it('under secrets seals a folder with an older strict too', async () => {
     const compose = composeOf('volumes: ["./conf:/etc/app:ro"]', 'secrets: { a: { file: ./conf } }')
-    const app = await converted({ 'compose.yaml': compose, 'conf/users': USERS })
+    const app = await converted({ 'compose.yaml': compose, '.env': '', 'conf/users': USERS })
     expect(app.committed()).not.toContain(VALUE)
   })
 
