@@ -122,13 +122,13 @@ it('status says which release a folder is', async () => {
     project.run(`release status ${folder} --no-probe ${options}`)
   expect(await statusOf('v1', '--check')).toMatchObject({
     code: 1,
-    text: expect.stringMatching(/v1 is the previous one, 1 of .*, and is served until 2/),
+    text: expect.stringMatching(/"v1" is the previous one, 1 of .*, and is served until 2/),
   })
   expect(JSON.parse((await statusOf('v1', '--json')).text)).toMatchObject({
     folder: 'previous',
     folderIsServed: true,
   })
-  expect((await statusOf('v0')).text).toMatch(/v0 is an older one, 0 of .* no longer served/)
+  expect((await statusOf('v0')).text).toMatch(/"v0" is an older one, 0 of .* no longer served/)
   project.files.token = 'example'
   await follow(project, 'secrets set A token --config app/eigenx.toml --release app/release')
   expect((await statusOf('app/release')).text).toContain('but other secrets')
