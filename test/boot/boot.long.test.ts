@@ -19,6 +19,7 @@ import type { Devnet } from '../../toolkit/sim/devnet.ts'
 import { install, pack } from '../kit/installed.ts'
 import { startSwtpm } from '../kit/swtpm.ts'
 import { writeFiles } from '../toolkit/image/kit.ts'
+import { selectedTiers } from '../tiers.ts'
 import { copyBaseWithPackages } from './base.ts'
 import { buildExtensionGuest, CHANGE_PORT, UNUSED } from './extension.ts'
 import { addAcpiMarker, changeLater } from './faults.ts'
@@ -118,14 +119,21 @@ describe.skipIf(!existsSync(BASE) && !readEnvironment('CI'))('a booted guest', (
     },
   )
 
-  test('a Kata guest gets its mnemonic and sealed variable', { timeout: 2 * BOOT_MS }, async () => {
-    const rootfs = await buildRootfs('kata')
-    await eigenxTee(launch.project, 'image', 'add-helper', rootfs, '--node', process.execPath)
-    await eigenxTee(launch.project, 'image', 'check', rootfs, '--anchor', 'host_data')
-    await expectBoot('kata', rootfs, expected)
-  })
+  // `.ci/run` boots a Kata guest above, and a podVM in podvm/aws.long.test.ts.
+  const furtherBoot = test.runIf(selectedTiers().includes('extended'))
 
-  test('a podVM gets its secrets and extends PCR 8', { timeout: 2 * BOOT_MS }, async () => {
+  furtherBoot(
+    'a Kata guest gets its mnemonic and sealed variable',
+    { timeout: 2 * BOOT_MS },
+    async () => {
+      const rootfs = await buildRootfs('kata')
+      await eigenxTee(launch.project, 'image', 'add-helper', rootfs, '--node', process.execPath)
+      await eigenxTee(launch.project, 'image', 'check', rootfs, '--anchor', 'host_data')
+      await expectBoot('kata', rootfs, expected)
+    },
+  )
+
+  furtherBoot('a podVM gets its secrets and extends PCR 8', { timeout: 2 * BOOT_MS }, async () => {
     const rootfs = await buildRootfs('podvm')
     const nitro = join(folder, 'nitro-tpm-attest')
     await writeFile(nitro, NITRO_TPM_ATTEST)
