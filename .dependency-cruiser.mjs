@@ -42,8 +42,9 @@ export const KMS = [
 ]
 
 const TOOLKIT = [
-  ['built', 'io.ts'],
-  ['app-label.ts', 'ignore-files.ts', 'lock.ts', 'terminal.ts', 'toml-edit.ts'],
+  ['built', 'io.ts', 'terminal.ts'],
+  ['notices.ts'],
+  ['app-label.ts', 'ignore-files.ts', 'lock.ts', 'toml-edit.ts'],
   ['eigenx-toml.ts', 'live', 'load-balancers.ts', 'logs', 'manager', 'oci'],
   ['chain', 'image'],
   ['settings'],

@@ -4,16 +4,6 @@ import type { ImageConfig } from '../../policy/prepare/container.ts'
 import type { Program } from '../../policy/prepare/host-scripts.ts'
 import type { PodContainer } from '../../policy/prepare/pod-spec.ts'
 import type { Reader } from './reader.ts'
-import type { Node } from './yaml.ts'
-
-/** A file as a service gets it. `written` names it in messages, and `target` is its path in the container. */
-export type MountedText = {
-  service: string
-  node: Node
-  written: string
-  target: string
-  text: string
-}
 
 const DOCKER_DNS = /(?<![\d.])127\.0\.0\.11(?!\d)/
 

@@ -5,6 +5,7 @@ import { parseUtf8 } from '../../sdk/bytes.ts'
 import { shellWord } from '../../sdk/node/shell.ts'
 import { fingerprint } from '../chain/release-info.ts'
 import { MAX_SECRETS_BYTES } from '../secrets/transaction.ts'
+import type { LocalFile, Location } from './local-file.ts'
 import { isInProject, type Mount } from './mounts.ts'
 import {
   checkInterpolated,
@@ -12,11 +13,11 @@ import {
   checkSealedFile,
   hasPlaceholder,
 } from './placeholders.ts'
-import { type Location, type Reader, show } from './reader.ts'
+import { type Reader, show } from './reader.ts'
 import { formatValue, mountId, type Target } from './sealing.ts'
 import { MARK } from './secrets.ts'
 import { childId, fileOrigin } from './sources.ts'
-import { findAnswer, isNewSource, type LocalFile } from './visibility.ts'
+import { findAnswer, isNewSource } from './visibility.ts'
 import type { Node } from './yaml.ts'
 
 /** `isLiteral`: the guard must not search the text for placeholders. `path` is empty for a single file. */

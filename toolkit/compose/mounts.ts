@@ -1,7 +1,8 @@
 /** Reads what a service mounts: `volumes`, `volumes_from`, `tmpfs`, `configs` and `secrets`. @module */
 import { posix } from 'node:path'
 import { isUnmountable } from '../../policy/mount-path.ts'
-import { type Fields, type Location, type Reader, show } from './reader.ts'
+import type { Location } from './local-file.ts'
+import { type Fields, type Reader, show } from './reader.ts'
 import { MARK } from './secrets.ts'
 import type { Service } from './services.ts'
 import type { Node } from './yaml.ts'

@@ -5,7 +5,7 @@
  */
 import { PLACEHOLDER_START, placeholderOf } from '../../policy/placeholders.ts'
 import { isMnemonicName, MNEMONIC } from '../secrets/entries.ts'
-import type { MountedText } from './contents.ts'
+import type { MountedText } from './local-file.ts'
 import type { Reader } from './reader.ts'
 import { dotenvSecret } from './secrets.ts'
 import type { Node } from './yaml.ts'

@@ -2,9 +2,9 @@
 import type { ImageConfig } from '../../policy/prepare/container.ts'
 import type { EarlierMount } from './earlier-mounts.ts'
 import type { EarlierPod } from './earlier-pod.ts'
+import type { Answer } from './local-file.ts'
 import type { EarlierSecrets } from './secret-names.ts'
 import type { Source } from './sources.ts'
-import type { Answer } from './visibility.ts'
 
 export type Entry =
   | { kind: 'missing' }

@@ -9,14 +9,13 @@ import { printable } from '../../sdk/node/printable.ts'
 import { decodeText } from '../../sdk/node/text.ts'
 import { type Check, isEnforced } from '../chain/confirmations.ts'
 import { holdsCredential } from '../secrets/detector.ts'
-import type { MountedText } from './contents.ts'
 import type { Difference } from './differences.ts'
 import { type DotenvOptions, parseDotenv } from './dotenv.ts'
 import { interpolate, MAX_INTERPOLATED } from './interpolation.ts'
+import type { Location, MountedText, NewFile } from './local-file.ts'
 import type { Entry, Project } from './project.ts'
 import { createSecrets, MARK, type Secrets } from './secrets.ts'
 import { DOTENV, type Source, toId } from './sources.ts'
-import type { NewFile } from './unanswered.ts'
 import { type Node, SyntaxFault } from './yaml.ts'
 
 export type Obstacle = { file: string; line: number; service: string | undefined; message: string }
@@ -58,9 +57,6 @@ type Findings = {
   /** The local paths of the volume's present and former folders. */
   dataPaths: Set<string>
 }
-
-/** A file or folder that the Compose file names. `id` is that of its `Source`. */
-export type Location = { path: string; id: string }
 
 const PATH_KEYS = /^(?:volumes|source|device|file|env_file|path)$/
 const MAX_QUOTED = 100

@@ -3,19 +3,9 @@ import { posix } from 'node:path'
 import { findHostCode, type Program } from '../../policy/prepare/host-scripts.ts'
 import { holdsCredential } from '../secrets/detector.ts'
 import { MAX_SECRETS_BYTES } from '../secrets/transaction.ts'
+import type { Answer, NewFile } from './local-file.ts'
 import type { Reader } from './reader.ts'
 import { toLabel, uniqueName } from './services.ts'
-import type { Answer, LocalFile } from './visibility.ts'
-
-/** One mount of such a file. `line` is in the Compose file. */
-export type NewFile = LocalFile & {
-  service: string
-  line: number
-  text: string
-  /** `inspect` fails a release that runs a sealed program. */
-  isProgram: boolean
-  hasPlaceholder: boolean
-}
 
 export type Unanswered = {
   /** Each file once. */

@@ -2,23 +2,10 @@
 import { posix } from 'node:path'
 import { isSealed } from '../../policy/prepare/resources.ts'
 import { fingerprint } from '../chain/release-info.ts'
-import { type Location, type Reader, show } from './reader.ts'
+import type { Answer, LocalFile, Location } from './local-file.ts'
+import { type Reader, show } from './reader.ts'
 import { mountId } from './sealing.ts'
 import { fileOrigin, isBelow } from './sources.ts'
-
-/** `unasked`: public, because `init` had no terminal. */
-export type Answer = 'sealed' | 'public' | 'unasked'
-
-export type LocalFile = Location & {
-  /** For messages, without a value of `.env`. */
-  written: string
-  /** The path in the container. */
-  target: string
-  /** The mounted folder that has the file, as `written`. */
-  mountedFolder?: string
-  /** Of a file that the service gets through `secrets`. */
-  secretName?: string | undefined
-}
 
 const KEY_NAME =
   /(?:^|[._-])(?:env|keys?|privkey|keypair|keystore|secrets?|password|passwd|htpasswd|pgpass|netrc|token|jwt|jwtsecret|credentials?|wallet|mnemonic)(?:$|[._-](?:txt|json|hex|pem|local|prod|production|dev|development|staging)$)|^\.env\.|^id_(?:rsa|ecdsa|ed25519)$/i

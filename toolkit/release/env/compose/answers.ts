@@ -1,14 +1,13 @@
 /** Gets the user's answer for each new mounted file: sealed or public. @module */
 import { printableLines } from '../../../../sdk/node/printable.ts'
 import { isEnforced } from '../../../chain/confirmations.ts'
+import type { Answer, NewFile } from '../../../compose/local-file.ts'
 import {
   answerUnasked,
   formatEntries,
-  type NewFile,
   sealedSize,
   type Unanswered,
 } from '../../../compose/unanswered.ts'
-import type { Answer } from '../../../compose/visibility.ts'
 import { type Io, UsageError } from '../../../io.ts'
 import { holdsCredential } from '../../../secrets/detector.ts'
 import type { Converted, ProjectInput } from './convert-project.ts'

@@ -1,8 +1,8 @@
 /** An app with a `strict` before "0.10" is asked nothing: a new file is public, unless it seems private. @module */
 import { dirname, join, resolve } from 'node:path'
+import type { Answer, NewFile } from '../../../compose/local-file.ts'
 import { isBelow } from '../../../compose/sources.ts'
-import type { NewFile, Unanswered } from '../../../compose/unanswered.ts'
-import type { Answer } from '../../../compose/visibility.ts'
+import type { Unanswered } from '../../../compose/unanswered.ts'
 import type { Io } from '../../../io.ts'
 import { warnUser } from '../../../notices.ts'
 import { LOCK_FILE } from '../../folder/compose-lock.ts'
