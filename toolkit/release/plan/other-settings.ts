@@ -4,7 +4,7 @@ import { GUARD_TABLE } from '../../../policy/container-guard.ts'
 import { readHelperConfig } from '../../../policy/judge/helper-config.ts'
 import { asRecord } from '../../../policy/prepare/resources.ts'
 import type { Initdata } from '../../../policy/types.ts'
-import { diffDocuments } from '../prepare/diff.ts'
+import { diffDocuments } from './diff.ts'
 
 const CONFIG = 'eigenx.toml'
 const CONTAINER_FIELD = /^policy\.containers\[([^\]]+)\]\.(\w+)/

@@ -26,7 +26,7 @@ import { opensReference } from '../../secrets/listing.ts'
 import type { StoredSecrets } from '../../secrets/store.ts'
 import { explainLineEnds, type ReleaseJson } from '../folder/folder.ts'
 import { explainUnopened } from '../folder/secret-use.ts'
-import { diffInitdata } from './diff.ts'
+import { diffInitdata } from '../plan/diff.ts'
 
 const MAX_LISTED = 16
 
