@@ -5,6 +5,7 @@
  * For anvil only: every key here belongs to one of its public development accounts.
  * @module
  */
+import { setTimeout as sleep } from 'node:timers/promises'
 import { HDKey } from '@scure/bip32'
 import {
   type Abi,
@@ -13,14 +14,15 @@ import {
   encodeFunctionData,
   http,
   type TransactionReceipt,
+  TransactionReceiptNotFoundError,
 } from 'viem'
 import { privateKeyToAccount } from 'viem/accounts'
 import {
   getChainId,
   getTransactionCount,
+  getTransactionReceipt,
   readContract,
   sendRawTransaction,
-  waitForTransactionReceipt,
 } from 'viem/actions'
 import { deployment, EPOCH_LOG } from '../../../kms/chain/log-contract.ts'
 import compiled from '../../../kms/contracts/artifacts.json' with { type: 'json' }
@@ -68,7 +70,8 @@ const SECP256K1 = 1
 export const DEPLOY_GAS = 5_000_000n
 const MAX_FEE = 100_000_000_000n
 const TIP = 1_000_000_000n
-const RECEIPT_TIMEOUT_MS = 30_000
+const RECEIPT_POLL_MS = 20
+const RECEIPT_POLLS = 1500
 
 let accounts: HDKey | undefined
 
@@ -213,7 +216,7 @@ export function releaseStruct(release: ReleaseInput): Record<string, unknown> {
   })
 }
 
-/** Sends the calls in order from one account, all at once, without waiting for a block. */
+/** Sends the calls in order from one account, without waiting for a block. Give several only while mining is off. */
 export async function submit(
   rpcUrl: string,
   key: Hex,
@@ -240,27 +243,39 @@ export async function submit(
   return hashes
 }
 
-/** As `submit`, and waits until all are in blocks. @throws Error when one reverts. */
+/**
+ * Sends each call once the call before it is in a block. Anvil can queue a transaction for ever if it
+ * arrives while its predecessor is being mined (foundry-rs/foundry#10122).
+ * @throws Error when one reverts.
+ */
 export async function send(
   rpcUrl: string,
   key: Hex,
   calls: readonly DevnetCall[],
 ): Promise<TransactionReceipt[]> {
-  const client = clientOf(rpcUrl)
   const receipts: TransactionReceipt[] = []
-  for (const hash of await submit(rpcUrl, key, calls)) {
-    // While viem looks for a replacement it drops new-block events, and automine sends no further one.
-    const options = {
-      hash,
-      timeout: RECEIPT_TIMEOUT_MS,
-      pollingInterval: 50,
-      checkReplacement: false,
+  for (const call of calls)
+    for (const hash of await submit(rpcUrl, key, [call])) {
+      const receipt = await waitForReceipt(rpcUrl, hash)
+      if (receipt.status !== 'success') throw new Error(`devnet transaction ${hash} reverted`)
+      receipts.push(receipt)
     }
-    const receipt = await waitForTransactionReceipt(client, options)
-    if (receipt.status !== 'success') throw new Error(`devnet transaction ${hash} reverted`)
-    receipts.push(receipt)
-  }
   return receipts
+}
+
+/** viem's own wait queries once per block, but a devnet may mine no further block. */
+async function waitForReceipt(rpcUrl: string, hash: Hash32): Promise<TransactionReceipt> {
+  const client = clientOf(rpcUrl)
+  // Counts polls and not seconds, because a busy or suspended machine also halts the node.
+  for (let poll = 0; poll < RECEIPT_POLLS; poll++) {
+    try {
+      return await getTransactionReceipt(client, { hash })
+    } catch (error) {
+      if (!(error instanceof TransactionReceiptNotFoundError)) throw error
+    }
+    await sleep(RECEIPT_POLL_MS)
+  }
+  throw new Error(`devnet transaction ${hash} was not mined`)
 }
 
 export function registryCall(
@@ -315,5 +330,5 @@ export function randomSalt(): Hash32 {
 }
 
 function clientOf(rpcUrl: string) {
-  return createClient({ transport: http(rpcUrl, { retryCount: 0 }), pollingInterval: 50 })
+  return createClient({ transport: http(rpcUrl, { retryCount: 0 }) })
 }
