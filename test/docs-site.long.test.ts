@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { runInNewContext } from 'node:vm'
 import { afterAll, beforeAll, expect, it } from 'vitest'
+import { memoize } from './kit/memoize.ts'
 
 const ROOT = new URL('../', import.meta.url).pathname
 const out = mkdtempSync(join(tmpdir(), 'eigenx-site-'))
@@ -14,7 +15,7 @@ beforeAll(() => {
   execFileSync('npm', ['run', 'docs', '--', '--outDir', out], { cwd: ROOT, stdio: 'pipe' })
 }, 600_000)
 
-const read = (path: string) => readFileSync(join(out, path), 'utf8')
+const read = memoize((path: string) => readFileSync(join(out, path), 'utf8'))
 
 it('has each listed page, also as text', () => {
   const pages = [...read('llms.txt').matchAll(/\]\((\/[^)]+\.md)\)/g)].map(([, path = '']) => path)

@@ -22,7 +22,7 @@ import { createCleanup } from '../../toolkit/sim/cleanup.ts'
 import { inspectDevnet } from '../../toolkit/sim/inspection.ts'
 import { findFreePorts } from '../../toolkit/sim/operators.ts'
 import { ROOT } from '../kit/child.ts'
-import { install, pack } from '../kit/installed.ts'
+import { installPacked } from '../kit/installed.ts'
 import { container, podYaml, prepare } from '../policy/prepare/kit.ts'
 import { CDH_SOCKET, type Files, writeFiles } from '../toolkit/image/kit.ts'
 import { bundleAccessProbe, expectedAccess } from './access.ts'
@@ -60,7 +60,7 @@ describe.skipIf(!existsSync(BASE) && !readEnvironment('CI'))(
       folder = await mkdtemp(join(tmpdir(), 'eigenx-output-'))
       cleanup.add(() => rm(folder, { recursive: true, force: true }))
       project = join(folder, 'project')
-      await install(project, readEnvironment('EIGENX_TEE_TEST_TARBALL') ?? (await pack(folder)))
+      await installPacked(project, folder)
     }, BOOT_MS)
     afterAll(() => cleanup.run())
 

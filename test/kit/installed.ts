@@ -3,10 +3,9 @@ import { execFile } from 'node:child_process'
 import { mkdir, readdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import lockfile from 'proper-lockfile'
-import { BUILD_CACHE } from '../../scripts/checkout/programs.ts'
 import { readEnvironment } from '../../sdk/environment.ts'
 import { ROOT } from './child.ts'
+import { copyPackages, shareBuild } from './shared-builds.ts'
 
 export const run = (command: string, args: readonly string[], cwd: string) =>
   promisify(execFile)(command, args, { cwd, maxBuffer: 16 * 1024 * 1024 })
@@ -17,16 +16,9 @@ export const run = (command: string, args: readonly string[], cwd: string) =>
  * @returns The tarball's path.
  */
 export async function pack(scratch: string): Promise<string> {
-  const into = join(readEnvironment(BUILD_CACHE) ?? scratch, 'packed')
-  await mkdir(into, { recursive: true })
-  const retries = { retries: 1200, factor: 1, minTimeout: 500 }
-  const unlock = await lockfile.lock(into, { stale: 600_000, retries })
-  try {
-    if ((await readdir(into)).length === 0)
-      await run('npm', ['pack', '--silent', '--pack-destination', into], ROOT)
-  } finally {
-    await unlock()
-  }
+  const into = await shareBuild('packed', scratch, (folder) =>
+    run('npm', ['pack', '--silent', '--pack-destination', folder], ROOT),
+  )
   const [name = ''] = await readdir(into)
   return join(into, name)
 }
@@ -48,4 +40,12 @@ export async function install(project: string, ...packages: readonly string[]): 
   // `npm run --silent` would pass its level on.
   const flags = ['--prefer-offline', '--no-audit', '--no-fund', '--loglevel=warn']
   return (await run('npm', ['install', ...flags, ...packages], project)).stderr
+}
+
+/** Creates a project with the packed package, which npm installs once for all tests of a run. */
+export async function installPacked(project: string, scratch: string): Promise<void> {
+  const tarball = readEnvironment('EIGENX_TEE_TEST_TARBALL') ?? (await pack(scratch))
+  const installed = await shareBuild('installed', scratch, (folder) => install(folder, tarball))
+  await copyPackages(installed, project)
+  await writeFile(join(project, 'package.json'), '{ "private": true }\n')
 }

@@ -6,13 +6,12 @@ import { pathToFileURL } from 'node:url'
 import { expect } from 'vitest'
 import { parse, parseAllDocuments } from 'yaml'
 import { parseInitdata } from '../../../policy/initdata/parse.ts'
-import { readEnvironment } from '../../../sdk/environment.ts'
 import { CLOUDS, type Cloud } from '../../../toolkit/image/podvm/clouds.ts'
 import type { PublishedApp } from '../../../toolkit/sim/app.ts'
 import type { Cleanup } from '../../../toolkit/sim/cleanup.ts'
 import { devKey } from '../../../toolkit/sim/contracts/deploy.ts'
 import { SIMULATED_GCE } from '../../../toolkit/sim/gcp.ts'
-import { install, pack } from '../../kit/installed.ts'
+import { installPacked } from '../../kit/installed.ts'
 import { type Files, writeFiles } from '../../toolkit/image/kit.ts'
 import { runPreflight } from '../../toolkit/image/podvm-preflight.ts'
 import { startReferrersRegistry } from '../../toolkit/inspect/sigstore-kit.ts'
@@ -48,7 +47,7 @@ export type GuideApp = {
 
 export async function followGuide(cloud: Cloud, folder: string, cleanup: Cleanup, app?: GuideApp) {
   const project = join(folder, 'project')
-  await install(project, readEnvironment('EIGENX_TEE_TEST_TARBALL') ?? (await pack(folder)))
+  await installPacked(project, folder)
   const variables = [
     `HOME=${folder}`,
     `PATH=${project}/bin:${project}/node_modules/.bin:$PATH`,
