@@ -30,8 +30,8 @@ import { callNode } from './kit/anvil.ts'
 import { chromium, openPageAt } from './kit/browser.ts'
 import { isRunning, namedProcesses } from './kit/child.ts'
 import { install, pack, snapshotCheckout } from './kit/installed.ts'
+import { IS_EXTENDED } from './kit/variants.ts'
 import { openTerminal, readSteps, saveFile, type Terminal } from './kit/walkthrough.ts'
-import { selectedTiers } from './tiers.ts'
 import { makeElf, STOCK_KATA, writeFiles } from './toolkit/image/kit.ts'
 
 const run = promisify(execFile)
@@ -56,7 +56,7 @@ afterAll(async () => {
 }, 600_000)
 
 // An installation from git builds the package again, so only the extended tier has one.
-const SOURCES = selectedTiers().includes('extended') ? ['tarball', 'git'] : ['tarball']
+const SOURCES = IS_EXTENDED ? ['tarball', 'git'] : ['tarball']
 
 describe.each(SOURCES)('the package from %s', (source) => {
   let cwd = ''

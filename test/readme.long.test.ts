@@ -5,9 +5,9 @@ import { basename, join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { ROOT } from './kit/child.ts'
 import { pack } from './kit/installed.ts'
+import { IS_EXTENDED } from './kit/variants.ts'
 import { openTerminal, readSteps, saveFile, type Terminal } from './kit/walkthrough.ts'
 import { samplesIn } from './samples/kit.ts'
-import { selectedTiers } from './tiers.ts'
 
 const TIMEOUT_MS = 900_000
 const FIRST_COMMANDS = /^eigenx-tee (init|deploy) --(?:compose|env-file) .*/gm
@@ -161,7 +161,7 @@ test(
   TIMEOUT_MS,
 )
 
-test.runIf(selectedTiers().includes('extended'))(
+test.runIf(IS_EXTENDED)(
   'the folder that published an image returns to the earlier one without a flag',
   async () => {
     expect(await run('eigenx-tee deploy --image simulator.invalid/my-app:1.0')).toMatch(

@@ -1,5 +1,6 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
+import { selectVariants } from './kit/variants.ts'
 import {
   LONG_TESTS,
   listTestFiles,
@@ -33,6 +34,17 @@ test('.ci/run runs every test that SECURITY.md or a page of the threat model lin
   const run = selectTestFiles(['unit', 'simulation', 'devnet', 'system'])
   expect(linked).toContain('kms/epoch/reshare-crash.long.twin.test.ts')
   expect(linked.filter((path) => !run.includes(path))).toEqual([])
+  expect(selectTestFiles(['extended']).filter((path) => linked.includes(path))).toEqual([])
+})
+
+test('the extended tier runs the variants that a file’s own tier leaves out', () => {
+  const isMain = (one: number) => one === 2
+  expect(selectVariants([1, 2, 3], isMain, ['devnet'])).toEqual([2])
+  expect(selectVariants([1, 2, 3], isMain, ['extended'])).toEqual([1, 3])
+  expect(selectVariants([1, 2, 3], isMain, ['devnet', 'extended'])).toEqual([1, 2, 3])
+  expect(() => selectVariants([1, 3], isMain)).toThrow('no case')
+  for (const tier of ['devnet', 'extended'] as const)
+    expect(selectTestFiles([tier])).toContain('upgrade/rolling.long.test.ts')
 })
 
 test('a misspelled tier is an error, not an empty run', () => {

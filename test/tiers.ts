@@ -3,7 +3,7 @@
  * CONTRIBUTING.md says when each tier runs.
  * @module
  */
-import { readdirSync } from 'node:fs'
+import { readdirSync, readFileSync } from 'node:fs'
 import { readEnvironment } from '../sdk/environment.ts'
 
 export const TIERS = ['unit', 'simulation', 'devnet', 'system', 'extended'] as const
@@ -48,6 +48,7 @@ export const LONG_TESTS: Readonly<Record<'extended' | 'system' | 'devnet', reado
     'e2e/new-network.',
     'e2e/platforms.',
     'e2e/pruned.',
+    'examples/generated-clients.',
     'helper/containers/restarts.',
     'samples/other-languages.',
     'samples/servers.',
@@ -55,6 +56,7 @@ export const LONG_TESTS: Readonly<Record<'extended' | 'system' | 'devnet', reado
     'toolkit/release/model.',
     'tools/evidence/every-byte.',
     'upgrade/filled.',
+    'upgrade/from-6951a60.',
     'upgrade/from-b286ed7d.',
   ],
   // Programs that `.ci/install-*` installs.
@@ -121,9 +123,15 @@ export function tierOf(path: string): Tier {
   return listed ?? 'simulation'
 }
 
+const hasVariants = (path: string): boolean =>
+  path.includes('.long.') &&
+  readFileSync(new URL(path, import.meta.url), 'utf8').includes("/kit/variants.ts'")
+
 /** @returns The paths of the test files that these tiers run. */
 export const selectTestFiles = (tiers: readonly Tier[]): string[] =>
-  listTestFiles().filter((path) => tiers.includes(tierOf(path)))
+  listTestFiles().filter(
+    (path) => tiers.includes(tierOf(path)) || (tiers.includes('extended') && hasVariants(path)),
+  )
 
 /** @returns The tiers that this run includes: by default, all. */
 export function selectedTiers(names = readEnvironment('EIGENX_TEE_TEST_TIERS')): readonly Tier[] {

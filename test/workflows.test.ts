@@ -49,6 +49,7 @@ function runCi(tiers: string[], failing = 'nothing') {
   onTestFinished(() => rmSync(folder, { recursive: true }))
   cpSync(join(ROOT, '.ci/run'), join(folder, '.ci/run'))
   writeFileSync(join(folder, '.ci/install-example'), 'echo "> install"')
+  writeFileSync(join(folder, '.ci/install-generators'), 'echo "> generators"')
   const npm = `#!/bin/sh\necho ">" $EIGENX_TEE_TEST_TIERS $1 $2\n[ "$2" != ${failing} ] || exit 7\n`
   writeFileSync(join(folder, 'npm'), npm, { mode: 0o700 })
   const env = { PATH: `${folder}:/usr/bin:/bin` }
@@ -71,7 +72,7 @@ test('.ci/run without arguments runs every tier but the extended one', () => {
 
 test('.ci/run runs only the tiers that it is given, and refuses an unknown one', () => {
   expect(runCi(['devnet']).calls).toEqual(['ci', 'devnet run test:long'])
-  expect(runCi(['extended']).calls).toEqual(['ci', 'install', 'run test:extended'])
+  expect(runCi(['extended']).calls).toEqual(['ci', 'install', 'generators', 'run test:extended'])
   expect(runCi(['devnet', 'uint'])).toMatchObject({ status: 2, calls: [] })
 })
 

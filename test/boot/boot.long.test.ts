@@ -16,9 +16,9 @@ import { BOOT_TARGET, type Layout } from '../../toolkit/image/layout.ts'
 import { REQUIRED_PARAMETERS } from '../../toolkit/image/podvm/launcher.ts'
 import { createCleanup } from '../../toolkit/sim/cleanup.ts'
 import type { Devnet } from '../../toolkit/sim/devnet.ts'
-import { install, pack } from '../kit/installed.ts'
+import { installPacked } from '../kit/installed.ts'
 import { startSwtpm } from '../kit/swtpm.ts'
-import { selectedTiers } from '../tiers.ts'
+import { IS_EXTENDED } from '../kit/variants.ts'
 import { writeFiles } from '../toolkit/image/kit.ts'
 import { copyBaseWithPackages } from './base.ts'
 import { buildExtensionGuest, CHANGE_PORT, UNUSED } from './extension.ts'
@@ -42,7 +42,7 @@ describe.skipIf(!existsSync(BASE) && !readEnvironment('CI'))('a booted guest', (
     folder = await mkdtemp(join(tmpdir(), 'eigenx-boot-'))
     cleanup.add(() => rm(folder, { recursive: true, force: true }))
     const project = join(folder, 'project')
-    await install(project, readEnvironment('EIGENX_TEE_TEST_TARBALL') ?? (await pack(folder)))
+    await installPacked(project, folder)
     const devnet = await startInstalledDevnet(project)
     const { contracts, genesis, machine, operators } = devnet
     const proxied = `http://${PROXIED_HOST}:${operators[0]?.port}`
@@ -120,7 +120,7 @@ describe.skipIf(!existsSync(BASE) && !readEnvironment('CI'))('a booted guest', (
   )
 
   // `.ci/run` boots a Kata guest above, and a podVM in podvm/aws.long.test.ts.
-  const furtherBoot = test.runIf(selectedTiers().includes('extended'))
+  const furtherBoot = test.runIf(IS_EXTENDED)
 
   furtherBoot(
     'a Kata guest gets its mnemonic and sealed variable',

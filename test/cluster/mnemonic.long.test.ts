@@ -16,7 +16,7 @@ import { devKey } from '../../toolkit/sim/contracts/deploy.ts'
 import { type Devnet, startDevnet } from '../../toolkit/sim/devnet.ts'
 import { ROOT } from '../kit/child.ts'
 import { run } from '../kit/installed.ts'
-import { selectedTiers } from '../tiers.ts'
+import { IS_EXTENDED } from '../kit/variants.ts'
 import { type Cluster, startCluster, waitFor } from './cluster.ts'
 import { onNode, readContainers } from './containerd.ts'
 import { createApp, IMAGE } from './deployed-app.ts'
@@ -149,7 +149,6 @@ describe.runIf(runsCluster)('a cluster with a devnet', { timeout: 900_000 }, () 
   let cluster: Cluster
   let devnet: Devnet
   let app: Awaited<ReturnType<typeof createApp>>
-  const isExtended = selectedTiers().includes('extended')
   beforeAll(async () => {
     const kept = <T extends { stop: () => Promise<void> }>(started: T): T => {
       cleanup.add(started.stop)
@@ -189,7 +188,7 @@ describe.runIf(runsCluster)('a cluster with a devnet', { timeout: 900_000 }, () 
       const { code, err } = await app.run(`deploy ${flags}`, event)
       expect(code, `${event}: ${err}`).toBe(128 + 9)
       // The next command would wait 30 s for the lock to expire.
-      if (!isExtended)
+      if (!IS_EXTENDED)
         await rm(join(app.folder, 'release/.eigenx.lock'), { recursive: true, force: true })
     }
   }
@@ -235,7 +234,7 @@ describe.runIf(runsCluster)('a cluster with a devnet', { timeout: 900_000 }, () 
     const image = await pushWithProof('second')
     await change(`--image ${IMAGE}`, { image, secret: 'first' }, [
       'wrote pod.yaml',
-      ...(isExtended ? LATER_STEPS : ['sent  ']),
+      ...(IS_EXTENDED ? LATER_STEPS : ['sent  ']),
     ])
   })
 
@@ -245,7 +244,7 @@ describe.runIf(runsCluster)('a cluster with a devnet', { timeout: 900_000 }, () 
     await app.write('.env', 'API_TOKEN=second\n')
     await change('--env-file .env', { image, secret: 'second' }, [
       'wrote secrets.jwe',
-      ...(isExtended ? LATER_STEPS : ['--force-conflicts -f']),
+      ...(IS_EXTENDED ? LATER_STEPS : ['--force-conflicts -f']),
     ])
   })
 
@@ -256,7 +255,7 @@ describe.runIf(runsCluster)('a cluster with a devnet', { timeout: 900_000 }, () 
     expect(await state()).toEqual(before)
   })
 
-  test.runIf(isExtended)(
+  test.runIf(IS_EXTENDED)(
     'an uninterrupted deploy changes the image, and another the secret',
     async () => {
       const image = await pushWithProof('third')

@@ -20,7 +20,6 @@ import { createVendor } from '../../toolkit/sim/vendor.ts'
 import { FIRMWARE, hasFirmware } from '../boot/measured-boot.ts'
 import { ROOT } from '../kit/child.ts'
 import { patternOf, readSteps, type Step } from '../kit/walkthrough.ts'
-import { selectedTiers } from '../tiers.ts'
 import { COCO, kataRelease } from '../toolkit/image/extension-kit.ts'
 import { makeElf, writeFiles } from '../toolkit/image/kit.ts'
 import { type Cluster, startCluster, waitFor } from './cluster.ts'
@@ -332,28 +331,25 @@ describe.runIf(runsCluster)('the production guide', { timeout: TIMEOUT_MS }, () 
     expect(await pods()).toBe(before)
   })
 
-  test.runIf(selectedTiers().includes('extended'))(
-    'upgrades one operator at a time, and stops at the first that fails',
-    async () => {
-      const others = await podIds(2, 3, 4)
-      await expect(
-        follow('upgrade-team', (text) => `IMAGE=${REGISTRY}/missing; TIMEOUT=20 ${text}`, DEPLOY),
-      ).rejects.toThrow('kms-1 does not start')
-      expect(await podIds(2, 3, 4)).toBe(others)
+  test('upgrades one operator at a time, and stops at the first that fails', async () => {
+    const others = await podIds(2, 3, 4)
+    await expect(
+      follow('upgrade-team', (text) => `IMAGE=${REGISTRY}/missing; TIMEOUT=20 ${text}`, DEPLOY),
+    ).rejects.toThrow('kms-1 does not start')
+    expect(await podIds(2, 3, 4)).toBe(others)
 
-      await shell(`sed -i 's/^\\[epoch\\]/&\\ngrace_seconds = 601/' team/operator.toml`)
-      let isDone = false
-      const upgrade = follow('upgrade-team', undefined, DEPLOY).finally(() => (isDone = true))
-      const serving = new Set<number>()
-      while (!isDone) {
-        const reports = await Promise.allSettled(TEAM.map(reportOf))
-        serving.add(reports.filter(({ status }) => status === 'fulfilled').length)
-        await Promise.race([upgrade, sleep(500)])
-      }
-      expect(Math.min(...serving), await upgrade).toBe(3)
-      for (const id of (await podIds(2, 3, 4)).split(' ')) expect(others).not.toContain(id)
-    },
-  )
+    await shell(`sed -i 's/^\\[epoch\\]/&\\ngrace_seconds = 601/' team/operator.toml`)
+    let isDone = false
+    const upgrade = follow('upgrade-team', undefined, DEPLOY).finally(() => (isDone = true))
+    const serving = new Set<number>()
+    while (!isDone) {
+      const reports = await Promise.allSettled(TEAM.map(reportOf))
+      serving.add(reports.filter(({ status }) => status === 'fulfilled').length)
+      await Promise.race([upgrade, sleep(500)])
+    }
+    expect(Math.min(...serving), await upgrade).toBe(3)
+    for (const id of (await podIds(2, 3, 4)).split(' ')) expect(others).not.toContain(id)
+  })
 
   test('replaces a stolen seat, reshares without it, and serves the same mnemonic throughout', async () => {
     runPod = await prepareMnemonicPod(cluster)

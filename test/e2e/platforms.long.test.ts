@@ -25,7 +25,6 @@ import { SIM_PCK } from '../../toolkit/sim/intel.ts'
 import { runCli } from '../kit/cli.ts'
 import { measurementOf, measurementsFile } from '../kit/platforms.ts'
 import { ROOT_CRL_PATH, startVendorServices } from '../kit/vendor-services.ts'
-import { selectedTiers } from '../tiers.ts'
 import { writeFiles } from '../toolkit/image/kit.ts'
 import {
   createSigstore,
@@ -68,12 +67,7 @@ function trustSimulator({ folder, vendor }: Devnet, files: Record<string, string
   return `--network simulated.toml --sigstore-root sigstore.json ${flags.join(' ')}`
 }
 
-// Other devnet tests cover bare metal and TDX, so only the extended tier has those rows.
-const ROWS = PLATFORM_ROWS.filter(
-  ({ shortName }) => selectedTiers().includes('extended') || !/snp|tdx/.test(shortName),
-)
-
-test.each(ROWS)(
+test.each(PLATFORM_ROWS)(
   '$method: a pod gets its key exactly when publish and status say so',
   async (row) => {
     const devnet = await startDevnet({

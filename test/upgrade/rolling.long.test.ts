@@ -10,7 +10,7 @@ import { devAddress, devKey } from '../../toolkit/sim/contracts/deploy.ts'
 import { startDevnet } from '../../toolkit/sim/devnet.ts'
 import { checkOutRelease } from '../kit/release-source.ts'
 import { type Fixture, openFixture, RELEASES, type Release } from '../kit/releases.ts'
-import { selectedTiers } from '../tiers.ts'
+import { selectVariants } from '../kit/variants.ts'
 import { checkout, podOf } from '../toolkit/release/kit.ts'
 import { expectVolumeServed } from './peer-volume.ts'
 import { type RecordedSet, resumeSet } from './recorded-set.ts'
@@ -24,8 +24,7 @@ async function buildRelease(release: Release, cwd: string): Promise<string> {
   return join(cwd, 'dist/helper/cli/main.js')
 }
 
-// Only the extended tier repeats the upgrade from the releases before the last.
-const STARTS = RELEASES.slice(selectedTiers().includes('extended') ? 1 : -1)
+const STARTS = selectVariants(RELEASES.slice(1), (release) => release === RELEASES.at(-1))
 
 describe.each(STARTS)('from %s', (from) => {
   const cleanup = createCleanup()

@@ -14,6 +14,7 @@ import { startProgram } from '../../toolkit/sim/program.ts'
 import { createMemoryMedium, openMemoryStore } from '../kit/memory-store.ts'
 import { startPostgres } from '../kit/postgres.ts'
 import { type Fixture, openFixture, RELEASES } from '../kit/releases.ts'
+import { selectVariants } from '../kit/variants.ts'
 import { deserialize } from '../tools/releases/archive.ts'
 import { runIn } from './recorded-set.ts'
 
@@ -24,7 +25,10 @@ beforeAll(async () => {
   cli = await locateCli()
 }, 120_000)
 afterAll(() => cleanup.run())
-describe.each(RELEASES.slice(1))('data of %s', (release) => {
+
+const SELECTED = selectVariants(RELEASES.slice(1), (release) => release === RELEASES.at(-1))
+
+describe.each(SELECTED)('data of %s', (release) => {
   beforeEach(() => {
     fixture = openFixture(release, true)
   })

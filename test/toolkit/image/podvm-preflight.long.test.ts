@@ -9,11 +9,12 @@ import type { Io } from '../../../toolkit/io.ts'
 import { SIMULATED_INSTANCE } from '../../../toolkit/sim/aws.ts'
 import { SIMULATED_ID_KEY } from '../../../toolkit/sim/azure.ts'
 import { SIMULATED_GCE } from '../../../toolkit/sim/gcp.ts'
+import { selectVariants } from '../../kit/variants.ts'
 import { makeElf, writeFiles } from './kit.ts'
 import { makeDisk, makeEsp, makeUki } from './podvm-kit.ts'
 import { runPreflight } from './podvm-preflight.ts'
 
-test.each(CLOUD_NAMES)(
+test.each(selectVariants(CLOUD_NAMES, (cloud) => cloud === 'aws'))(
   'the preflight for %s passes, and names a paravisor, only with the computed PCRs',
   async (cloud) => {
     const out = mkdtempSync(join(tmpdir(), 'eigenx-preflight-'))

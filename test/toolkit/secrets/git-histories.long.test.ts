@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import fc from 'fast-check'
 import { expect, it, onTestFinished } from 'vitest'
 import { readEnvironment } from '../../../sdk/environment.ts'
+import { selectVariants } from '../../kit/variants.ts'
 import { type Checkout, checkout } from '../release/kit.ts'
 import { afterSecrets, keyless, person } from '../release/team-kit.ts'
 
@@ -64,7 +65,7 @@ const combine = (main: State, feature: State): State['values'] =>
     ...BRANCHES.feature.map((name) => [name, feature.values[name]]),
   ])
 
-it.each(histories)(
+it.each(selectVariants(histories, (_, index) => index < 2))(
   'secrets survive a merge, a rebase, each cherry-pick and each revert of history %#',
   async (history) => {
     const { git, read, commit, root } = repository()
