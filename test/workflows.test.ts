@@ -65,7 +65,7 @@ test('.ci/run without arguments runs every tier but the extended one', () => {
       ...['ci', 'run lint', 'run typecheck', 'run unused', 'test', 'install'],
       'simulation run test:delegation',
       'simulation,devnet,system run test:long',
-      'test --',
+      'unit,simulation run test:long',
     ],
   })
 })

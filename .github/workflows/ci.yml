@@ -50,7 +50,7 @@ jobs:
   system:
     if: github.event_name != 'pull_request'
     runs-on: [self-hosted, linux, x64]
-    timeout-minutes: 90
+    timeout-minutes: 240
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:

@@ -51,7 +51,7 @@ export const withText = ({ files }: Checkout, text: string): Checkout =>
 
 export const keyless = (from: Checkout): Checkout => checkout(committed(from))
 
-/** What a script with `strict = true` needs. `teammates.test.ts` has the confirmations of 0.7. */
+/** What a script with `strict = true` needs. `teammates.long.test.ts` has the confirmations of 0.7. */
 export const flagsOf = (changes: readonly Change[]): string[] =>
   missingFlags(applyStrictness(changes, { strict: '0.6', optIns: ['deploy'] }, {}).changes, {})
 
