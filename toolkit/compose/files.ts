@@ -18,13 +18,12 @@ import { formatValue, mountId, type Target } from './sealing.ts'
 import { MARK } from './secrets.ts'
 import { childId, fileOrigin } from './sources.ts'
 import { findAnswer, isNewSource } from './visibility.ts'
+import { MAX_FOLDER_DEPTH, MAX_FOLDER_FILES, walkFolder } from './walk-folder.ts'
 import type { Node } from './yaml.ts'
 
 /** `isLiteral`: the guard must not search the text for placeholders. `path` is empty for a single file. */
 export type File = { path: string; text: string; mode: number; isLiteral?: boolean }
 
-const MAX_FOLDER_FILES = 256
-const MAX_FOLDER_DEPTH = 8
 const INTO_IMAGE = 'Put it into the image.'
 const OR_PUBLIC =
   ' If the file holds no credential, list it under "configs", which makes it public.'
@@ -202,28 +201,16 @@ export function readLocalFolder(
     path: posix.join(path, relative),
     id: relative === '' ? id : childId(id, relative),
   })
-  const found: string[] = []
-  const pending = ['']
-  for (const relative of pending) {
-    const entry = reader.project.entry(posix.join(path, relative))
-    if (entry.kind === 'folder') {
-      reader.record(locate(relative), { kind: 'folder' })
-      pending.push(
-        ...entry.names
-          .toSorted()
-          .slice(0, 2 * MAX_FOLDER_FILES)
-          .map((name) => posix.join(relative, name)),
-      )
-    } else if (entry.kind !== 'missing') found.push(relative)
-    if (pending.length > MAX_FOLDER_FILES + 1 || relative.split('/').length > MAX_FOLDER_DEPTH)
-      return (
-        reader.refuse(
-          node,
-          `${written} has more than ${MAX_FOLDER_FILES} entries or ${MAX_FOLDER_DEPTH} levels. ${INTO_IMAGE}`,
-        ) ?? []
-      )
-  }
-  return found.flatMap((relative) => {
+  const { folders, files, isComplete } = walkFolder(reader, path)
+  for (const relative of folders) reader.record(locate(relative), { kind: 'folder' })
+  if (!isComplete)
+    return (
+      reader.refuse(
+        node,
+        `${written} has more than ${MAX_FOLDER_FILES} entries or ${MAX_FOLDER_DEPTH} levels. ${INTO_IMAGE}`,
+      ) ?? []
+    )
+  return files.flatMap((relative) => {
     const file = readLocalFile(reader, node, {
       ...locate(relative),
       written: `${written.replace(/\/$/, '')}/${show(relative)}`,

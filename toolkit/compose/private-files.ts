@@ -4,18 +4,30 @@
  * through a folder, a link or a copy, and must not make it public.
  * @module
  */
+import { posix } from 'node:path'
 import { parseUtf8 } from '../../sdk/bytes.ts'
 import { holdsCredential } from '../secrets/detector.ts'
 import { isInProject } from './mounts.ts'
 import { type Fields, Reader } from './reader.ts'
 import { fileOrigin } from './sources.ts'
 import { loadDotenv } from './variables.ts'
+import { walkFolder } from './walk-folder.ts'
 import type { Node } from './yaml.ts'
 
 /** A shorter value may be in a file by chance. */
 const MIN_COPIED_SECRET = 8
 /** Passwords of examples, which scripts and configurations also have as ordinary words. */
 const COMMON_WORD = /^(?:postgres|postgresql|password|wordpress|database|localhost)$/i
+
+/** Whether a file that contains this value must have copied a credential. */
+export const isDistinctCredential = (name: string, value: string): boolean =>
+  value.length >= MIN_COPIED_SECRET && !COMMON_WORD.test(value) && holdsCredential(name, value)
+
+/** `password.txt` and `db.password` both name a credential. */
+export const namesOfFile = (path: string): string[] => [
+  posix.basename(path),
+  posix.parse(path).name,
+]
 
 export function loadPrivateFiles(
   { project, findings }: Reader,
@@ -36,12 +48,7 @@ export function loadPrivateFiles(
     return text
   }
   const addValue = (name: string, value: string): void => {
-    if (
-      value.length >= MIN_COPIED_SECRET &&
-      !COMMON_WORD.test(value) &&
-      holdsCredential(name, value)
-    )
-      findings.credentials.add(value)
+    if (isDistinctCredential(name, value)) findings.credentials.add(value)
   }
   const envFiles = reader
     .entries(services)
@@ -52,7 +59,11 @@ export function loadPrivateFiles(
     for (const [name, value] of reader.variablesIn(project.entry(path), path)) addValue(name, value)
   }
   for (const { key, entries } of reader.entries(secrets))
-    for (const path of pathOf(entries?.get('file'))) addValue(key, addText(path).trim())
+    for (const path of pathOf(entries?.get('file')))
+      for (const relative of walkFolder(reader, path).files) {
+        const value = addText(posix.join(path, relative)).trim()
+        for (const name of [key, ...namesOfFile(relative)]) addValue(name, value)
+      }
   // A file under both keys is sealed.
   for (const kind of ['configs', 'secrets'] as const)
     for (const { key, entries } of reader.entries({ configs, secrets }[kind])) {

@@ -3,6 +3,7 @@ import { posix } from 'node:path'
 import { isSealed } from '../../policy/prepare/resources.ts'
 import { fingerprint } from '../chain/release-info.ts'
 import type { Answer, LocalFile, Location } from './local-file.ts'
+import { isDistinctCredential, namesOfFile } from './private-files.ts'
 import { type Reader, show } from './reader.ts'
 import { mountId } from './sealing.ts'
 import { fileOrigin, isBelow } from './sources.ts'
@@ -35,15 +36,27 @@ export function findAnswer(reader: Reader, file: LocalFile, text: string): Answe
   return isConfig || isKnown ? 'public' : project.answerOf(file.path)
 }
 
-/** A copy or link of a file that this conversion seals is sealed too, when the conversion is repeated. */
+/** A file that repeats the text or the credential of a newly sealed file is sealed too, when the conversion is repeated. */
 export function sealCopies(reader: Reader): void {
   if (!reader.enforces('file-answers')) return
-  const { sources, sealedFiles } = reader.findings
+  const { sources, sealedFiles, mounted } = reader.findings
   const sealed = [...reader.secrets.named.values()].flatMap(({ origin, value = '' }) =>
-    origin.startsWith(fileOrigin('')) && value.trim() !== '' ? fingerprint(value) : [],
+    origin.startsWith(fileOrigin('')) && value.trim() !== '' ? value : [],
   )
+  const credentials = mounted
+    .filter(({ text }) => sealed.includes(text))
+    .filter(({ written, target, text }) =>
+      [written, target]
+        .flatMap(namesOfFile)
+        .some((name) => isDistinctCredential(name, text.trim())),
+    )
+    .map(({ text }) => text.trim())
+  const repeating = mounted.flatMap(({ text }) =>
+    credentials.some((value) => text.includes(value)) ? text : [],
+  )
+  const copies = [...sealed, ...repeating].map((text) => fingerprint(text))
   for (const one of sources.values())
-    if (sealed.includes(one.fingerprint ?? '')) sealedFiles.add(one.id)
+    if (copies.includes(one.fingerprint ?? '')) sealedFiles.add(one.id)
 }
 
 /** A user who has mistyped the path believes that a public file is sealed, and may write a password into it. */
