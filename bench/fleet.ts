@@ -215,11 +215,13 @@ async function createApps(devnet: Devnet, count: number, methods: string): Promi
       return { appId, initdata, call }
     }),
   )
+  await callAnvil(contracts.rpcUrl, [['evm_setAutomine', [true]]])
   await send(
     contracts.rpcUrl,
     devKey(1),
     apps.map(({ call }) => call),
   )
+  await callAnvil(contracts.rpcUrl, [['evm_setIntervalMining', [1]]])
   await waitForFinality(contracts.rpcUrl)
   await callAnvil(contracts.rpcUrl, [['evm_setIntervalMining', [12]]])
   return apps
