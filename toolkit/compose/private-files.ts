@@ -59,11 +59,12 @@ export function loadPrivateFiles(
     for (const [name, value] of reader.variablesIn(project.entry(path), path)) addValue(name, value)
   }
   for (const { key, entries } of reader.entries(secrets))
-    for (const path of pathOf(entries?.get('file')))
-      for (const relative of walkFolder(reader, path).files) {
-        const value = addText(posix.join(path, relative)).trim()
-        for (const name of [key, ...namesOfFile(relative)]) addValue(name, value)
-      }
+    for (const path of pathOf(entries?.get('file'))) {
+      addValue(key, addText(path).trim())
+      if (!reader.enforces('file-answers')) continue
+      for (const file of walkFolder(reader, path).files.map((one) => posix.join(path, one)))
+        for (const name of namesOfFile(file)) addValue(name, addText(file).trim())
+    }
   // A file under both keys is sealed.
   for (const kind of ['configs', 'secrets'] as const)
     for (const { key, entries } of reader.entries({ configs, secrets }[kind])) {

@@ -6,19 +6,33 @@ import { app as composeOf } from './kit.ts'
 const VALUE = 'Xq7madeUp4Tz9Lw2Rb6Vn'
 const USERS = `"app" "${VALUE}"\n`
 
+const projectOf = (secret: string, path: string, text: string) => ({
+  'compose.yaml': composeOf('volumes: [./b:/b:ro]', `secrets: { ${secret} }`),
+  [`conf/${path}`]: text,
+  b: USERS,
+  '.env': '',
+})
+
 it.each([
-  ['a copy of a file', 'a', 'd/users', USERS],
-  ['the password of an entry', 'db_password', 'db', VALUE],
-  ['the password of a file', 'a', 'db_password.txt', VALUE],
-])('%s of a folder under secrets is sealed', async (_, key, path, text) => {
-  const app = await converted({
-    'compose.yaml': composeOf('volumes: [./b:/b:ro]', `secrets: { ${key}: { file: ./conf } }`),
-    [`conf/${path}`]: text,
-    b: USERS,
-    '.env': '',
-  })
+  ['a copy of a file in a folder', './conf', 'd/users', USERS],
+  ['the password of a file in a folder', './conf', 'db_password.txt', VALUE],
+  ['the password of a single file', './conf/db.password', 'db.password', VALUE],
+])('%s under secrets is sealed', async (_, listed, path, text) => {
+  const app = strictApp(projectOf(`a: { file: ${listed} }`, path, text))
+  await app.run(INIT)
   expect(app.pod()).toMatchObject({ app: { '/b': USERS } })
   expect(app.committed()).not.toContain(VALUE)
+})
+
+it('a user name in a folder under secrets seals no other file', async () => {
+  const app = strictApp(projectOf('db_secret: { file: ./conf }', 'username', VALUE))
+  await app.run(INIT)
+  expect(app.committed()).toContain(VALUE)
+})
+
+it('with an older strict, a public copy of a file in such a folder stays public', async () => {
+  const app = await converted(projectOf('a: { file: ./conf }', 'ca.crt', USERS))
+  expect(app.committed()).toContain(VALUE)
 })
 
 it('a config with the password of a mounted key file is sealed', async () => {
