@@ -8,7 +8,7 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { generateIdentity, identityToRecipient } from 'age-encryption'
-import { stringify } from 'smol-toml'
+import { parse, stringify } from 'smol-toml'
 import { afterAll, afterEach, expect, onTestFinished, test, vi } from 'vitest'
 import { parseTdxCollateral } from '../../certs/intel/collateral-bundle.ts'
 import { applyNetwork } from '../../kms/commands/apply.ts'
@@ -60,8 +60,13 @@ function trustSimulator({ folder, vendor }: Devnet, files: Record<string, string
       fmspc.toUpperCase(),
       parseTdxCollateral(read(`tdx-collateral/${fmspc}.json`)),
     )
-  const collateral = { intel_url: intel.url, intel_root_crl_url: `${intel.url}${ROOT_CRL_PATH}` }
-  files['simulated.toml'] = `${files['network.toml']}\n${stringify({ collateral })}`
+  const network = parse(files['network.toml'] ?? '')
+  const collateral = {
+    ...Object(network.collateral),
+    intel_url: intel.url,
+    intel_root_crl_url: `${intel.url}${ROOT_CRL_PATH}`,
+  }
+  files['simulated.toml'] = stringify({ ...network, collateral })
   files['sigstore.json'] = JSON.stringify(sigstore.root)
   const flags = roots.map((name) => `--${name.split('.')[0]} ${name}`)
   return `--network simulated.toml --sigstore-root sigstore.json ${flags.join(' ')}`
