@@ -30,7 +30,8 @@ describe.runIf(runsWith('pebble') && runsWith('chromium'))('HTTPS behind a load 
   afterAll(() => rm(folder, { recursive: true, force: true }))
 
   test('init says once what a third-party app must expect', () => {
-    expect(seen.init.err.match(/first start on a blank disk.*is localhost/g)).toHaveLength(1)
+    for (const note of [/first start on a blank disk/g, /every visitor is localhost/g])
+      expect(seen.init.err.match(note), seen.init.err).toHaveLength(1)
   })
 
   test('deploy prints the CAA record before the address, while there is no certificate', () => {
