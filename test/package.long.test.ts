@@ -16,7 +16,7 @@ import {
 } from 'node:fs/promises'
 import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
-import { basename, join } from 'node:path'
+import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { build } from 'esbuild'
@@ -29,7 +29,7 @@ import { findFreePorts } from '../toolkit/sim/operators.ts'
 import { callNode } from './kit/anvil.ts'
 import { chromium, openPageAt } from './kit/browser.ts'
 import { isRunning, namedProcesses } from './kit/child.ts'
-import { install, pack, snapshotCheckout } from './kit/installed.ts'
+import { addPackages, install, installPacked, pack, snapshotCheckout } from './kit/installed.ts'
 import { IS_EXTENDED } from './kit/variants.ts'
 import { openTerminal, readSteps, saveFile, type Terminal } from './kit/walkthrough.ts'
 import { makeElf, STOCK_KATA, writeFiles } from './toolkit/image/kit.ts'
@@ -65,12 +65,15 @@ describe.each(SOURCES)('the package from %s', (source) => {
   beforeAll(async () => {
     cwd = join(outside, source)
     const repository = join(outside, 'checkout.git')
-    if (source === 'git') await snapshotCheckout(repository)
+    if (source === 'git') {
+      await snapshotCheckout(repository)
+      await install(cwd, `git+file://${repository}`)
+    } else await installPacked(cwd, outside)
     const own = [
       `@solana/web3.js@${manifest.devDependencies['@solana/web3.js']}`,
       `node-forge@${manifest.dependencies['node-forge']}`,
     ]
-    await install(cwd, source === 'git' ? `git+file://${repository}` : tarball, ...own)
+    await addPackages(cwd, ...own)
   }, 900_000)
 
   test('has its programs', async () => {
@@ -299,9 +302,7 @@ describe('the tutorial', () => {
     app = join(home, 'my-app')
     env = { HOME: home, npm_config_offline: 'true', npm_config_audit: 'false' }
     // The tarball's dependencies are installed beforehand, so that the tutorial's commands need no registry.
-    await mkdir(app)
-    await copyFile(tarball, join(app, basename(tarball)))
-    warnings = await install(app, `./${basename(tarball)}`)
+    warnings = await installPacked(app, outside)
   }, 600_000)
   afterAll(async () => {
     for (const terminal of terminals) terminal.interrupt()

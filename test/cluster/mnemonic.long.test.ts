@@ -7,7 +7,6 @@ import { join } from 'node:path'
 import { validateMnemonic } from 'bip39'
 import { build } from 'esbuild'
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest'
-import { bundleGuest } from '../../scripts/bundle.ts'
 import { HELPER_PROGRAM } from '../../toolkit/image/helper-units.ts'
 import { startAttestationAgent } from '../../toolkit/sim/aa.ts'
 import { describeConfig } from '../../toolkit/sim/app.ts'
@@ -16,6 +15,7 @@ import { devKey } from '../../toolkit/sim/contracts/deploy.ts'
 import { type Devnet, startDevnet } from '../../toolkit/sim/devnet.ts'
 import { ROOT } from '../kit/child.ts'
 import { run } from '../kit/installed.ts'
+import { copyGuestBundle } from '../kit/shared-builds.ts'
 import { IS_EXTENDED } from '../kit/variants.ts'
 import { type Cluster, startCluster, waitFor } from './cluster.ts'
 import { onNode, readContainers } from './containerd.ts'
@@ -77,7 +77,7 @@ afterAll(() => cleanup.run())
 
 async function pushImages(cluster: Cluster) {
   const [helper, app] = [join(cluster.folder, 'helper.mjs'), join(cluster.folder, 'app.mjs')]
-  await bundleGuest(helper)
+  await copyGuestBundle(helper)
   const stdin = { contents: APP, resolveDir: ROOT }
   await build({ stdin, outfile: app, bundle: true, platform: 'node', format: 'esm' })
   const push = async (name: string, config: object, path: string, file: string) =>

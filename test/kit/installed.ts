@@ -1,7 +1,7 @@
 /** Installs the package as users do: into a project outside the checkout. @module */
 import { execFile } from 'node:child_process'
-import { mkdir, readdir, writeFile } from 'node:fs/promises'
-import { join } from 'node:path'
+import { copyFile, mkdir, readdir, readFile, writeFile } from 'node:fs/promises'
+import { basename, join } from 'node:path'
 import { promisify } from 'node:util'
 import { readEnvironment } from '../../sdk/environment.ts'
 import { ROOT } from './child.ts'
@@ -37,15 +37,33 @@ export async function snapshotCheckout(folder: string): Promise<void> {
 export async function install(project: string, ...packages: readonly string[]): Promise<string> {
   await mkdir(project, { recursive: true })
   await writeFile(join(project, 'package.json'), '{ "private": true }\n')
+  return await addPackages(project, ...packages)
+}
+
+/** @returns npm's warnings. */
+export async function addPackages(
+  project: string,
+  ...packages: readonly string[]
+): Promise<string> {
   // `npm run --silent` would pass its level on.
   const flags = ['--prefer-offline', '--no-audit', '--no-fund', '--loglevel=warn']
   return (await run('npm', ['install', ...flags, ...packages], project)).stderr
 }
 
-/** Creates a project with the packed package, which npm installs once for all tests of a run. */
-export async function installPacked(project: string, scratch: string): Promise<void> {
+/**
+ * Creates a project with the packed package, which npm installs once for all tests of a run.
+ * @returns npm's warnings.
+ */
+export async function installPacked(project: string, scratch: string): Promise<string> {
   const tarball = readEnvironment('EIGENX_TEE_TEST_TARBALL') ?? (await pack(scratch))
-  const installed = await shareBuild('installed', scratch, (folder) => install(folder, tarball))
+  const name = basename(tarball)
+  const installed = await shareBuild('installed', scratch, async (folder) => {
+    await copyFile(tarball, join(folder, name))
+    await writeFile(join(folder, 'warnings'), await install(folder, `./${name}`))
+  })
   await copyPackages(installed, project)
-  await writeFile(join(project, 'package.json'), '{ "private": true }\n')
+  // Without these files, a later `npm install` would remove the package.
+  for (const file of [name, 'package.json', 'package-lock.json'])
+    await copyFile(join(installed, file), join(project, file))
+  return await readFile(join(installed, 'warnings'), 'utf8')
 }

@@ -1,11 +1,11 @@
 /** Folders that one test builds for all tests of a run, also for those of other workers. @module */
 import { execFile } from 'node:child_process'
 import { existsSync } from 'node:fs'
-import { mkdir, mkdtemp, readdir, rename, stat } from 'node:fs/promises'
+import { cp, mkdir, mkdtemp, readdir, rename, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import lockfile from 'proper-lockfile'
-import { BUILD_CACHE } from '../../scripts/checkout/programs.ts'
+import { BUILD_CACHE, locateGuestBundle } from '../../scripts/checkout/programs.ts'
 import { readEnvironment } from '../../sdk/environment.ts'
 
 const LOCK = {
@@ -46,4 +46,8 @@ export async function copyPackages(from: string, to: string): Promise<void> {
   const names = (await readdir(source)).filter((name) => name === '.bin' || !name.startsWith('.'))
   const canLink = (await stat(source)).dev === (await stat(target)).dev
   await promisify(execFile)('cp', [canLink ? '-al' : '-a', ...names, target], { cwd: source })
+}
+
+export async function copyGuestBundle(to: string): Promise<void> {
+  await cp(await locateGuestBundle(), to)
 }

@@ -19,6 +19,7 @@ import { parseSplitKey } from '../../kms/epoch/import/split-key.ts'
 import { type RunningOperator, startOperator } from '../../kms/node.ts'
 import { createPeerTransport, keyQuery } from '../../kms/peer/transport.ts'
 import { createLog } from '../../kms/telemetry/log.ts'
+import { locateCli } from '../../scripts/checkout/programs.ts'
 import { bytesToHex, type Hex, toHex, utf8ToBytes } from '../../sdk/bytes.ts'
 import { followLog } from '../../sdk/chain/follow-log.ts'
 import { readOperatorSet } from '../../sdk/chain/operators.ts'
@@ -647,8 +648,7 @@ describe('four operators', () => {
     if (setup === undefined) throw new Error('no operator')
     await operators[0]?.stop()
     const good = await readFile(setup.configFile, 'utf8')
-    const main = 'toolkit/cli/main.ts'
-    const argv = ['--import', 'tsx', main, 'kms', 'serve', '--config', setup.configFile]
+    const argv = [await locateCli(), 'kms', 'serve', '--config', setup.configFile]
     const child = startChild(process.execPath, argv)
     const reload = async (text: string, told: RegExp) => {
       await writeFile(setup.configFile, text)

@@ -4,10 +4,10 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { NETWORK_FILE } from '../../../helper/containers/paths.ts'
-import { bundleGuest } from '../../../scripts/bundle.ts'
 import { readEnvironment } from '../../../sdk/environment.ts'
 import { createCleanup } from '../../../toolkit/sim/cleanup.ts'
 import { canFilter, createPodNetwork, type Namespace, NODE, POD } from '../../kit/namespaces.ts'
+import { copyGuestBundle } from '../../kit/shared-builds.ts'
 import { container, podYaml } from '../../policy/prepare/kit.ts'
 import { ECHO_SERVERS, EVERY_PORT, filterNamespace, listReached } from './filter-kit.ts'
 import { specOf, startMarkedGuest } from './marked-kit.ts'
@@ -33,7 +33,7 @@ describe.skipIf(!canFilter && !readEnvironment('CI'))(
     beforeAll(async () => {
       folder = realpathSync(mkdtempSync(join(tmpdir(), 'filter-')))
       cleanup.add(async () => rmSync(folder, { recursive: true }))
-      await bundleGuest(join(folder, 'helper.mjs'))
+      await copyGuestBundle(join(folder, 'helper.mjs'))
     }, 120_000)
     afterAll(() => cleanup.run())
 

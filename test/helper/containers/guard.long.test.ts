@@ -5,8 +5,8 @@ import { join } from 'node:path'
 import { generateIdentity, identityToRecipient } from 'age-encryption'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import type { PrepareInput } from '../../../policy/prepare/prepare.ts'
-import { bundleGuest } from '../../../scripts/bundle.ts'
 import { describeSpec } from '../../boot/container-agent.ts'
+import { copyGuestBundle } from '../../kit/shared-builds.ts'
 import { prepare } from '../../policy/prepare/kit.ts'
 import { createGuest, decrypt } from './kit.ts'
 
@@ -20,7 +20,7 @@ const flood = (mib: number): string => `yes 'marker of the app' | head -c ${mib 
 const waitFor = (file: string): string => `until [ -e ${file} ]; do sleep 0.02; done`
 const appears = (file: string) => vi.waitUntil(() => existsSync(file), { timeout: 60_000 })
 
-beforeAll(() => bundleGuest(program))
+beforeAll(() => copyGuestBundle(program))
 afterAll(() => rmSync(folder, { recursive: true }))
 
 const guestFor = (release: Partial<PrepareInput> = {}) =>

@@ -14,11 +14,11 @@ import { join } from 'node:path'
 import { generateIdentity, identityToRecipient } from 'age-encryption'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import type { PrepareInput } from '../../../policy/prepare/prepare.ts'
-import { bundleGuest } from '../../../scripts/bundle.ts'
 import { verifyKeyProof } from '../../../sdk/crypto/key-proof.ts'
 import { EigenxError } from '../../../sdk/errors.ts'
 import { createLogReader } from '../../../toolkit/logs/reader.ts'
 import { encode, type MarkedRequest } from '../../boot/marked-agent.ts'
+import { copyGuestBundle } from '../../kit/shared-builds.ts'
 import { podYaml } from '../../policy/prepare/kit.ts'
 import { decrypt } from './kit.ts'
 import { IMAGE, SIGNER, specOf, startMarkedGuest, TOKEN } from './marked-kit.ts'
@@ -28,7 +28,7 @@ const program = join(folder, 'helper.mjs')
 const ENV = specOf(['/usr/bin/env'])
 const FILLED = `API_TOKEN=${TOKEN}\n`
 
-beforeAll(() => bundleGuest(program))
+beforeAll(() => copyGuestBundle(program))
 afterAll(() => rmSync(folder, { recursive: true }))
 
 async function guestFor(release: Partial<PrepareInput> = { allowLogs: true }) {

@@ -8,6 +8,7 @@ import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { examineHelper } from '../../../helper/doctor/helper.ts'
 import { type RunningHelper, startHelper } from '../../../helper/socket/serve.ts'
+import { locateCli } from '../../../scripts/checkout/programs.ts'
 import { bytesToHex } from '../../../sdk/bytes.ts'
 import { createClient } from '../../../sdk/client/client.ts'
 import { deriveMnemonic } from '../../../sdk/crypto/mnemonic.ts'
@@ -124,7 +125,7 @@ describe('a running helper', () => {
     await once(server, 'listening')
     const { port } = server.address() as AddressInfo
     const { fd } = (server as unknown as { _handle: { fd: number } })._handle
-    const command = [process.execPath, '--import', 'tsx', 'toolkit/cli/main.ts', 'helper', 'serve']
+    const command = [process.execPath, await locateCli(), 'helper', 'serve']
     const options = ['--port', '8010', '--socket', join(folder, 'eigenx.sock')]
     const child = spawn(
       '/bin/sh',

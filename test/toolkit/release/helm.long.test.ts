@@ -9,6 +9,7 @@ import { dirname, join } from 'node:path'
 import { promisify } from 'node:util'
 import { expect, onTestFinished, test } from 'vitest'
 import { parseAllDocuments } from 'yaml'
+import { locateCli } from '../../../scripts/checkout/programs.ts'
 import { ROOT } from '../../kit/child.ts'
 import { APP, configOf } from './kit.ts'
 
@@ -56,7 +57,7 @@ test.skipIf(version === '' && !outer.CI)(
       rmSync(cwd, { recursive: true })
     })
     for (const [path, text] of Object.entries({
-      'bin/eigenx-tee': `#!/bin/sh\nexec "${ROOT}node_modules/.bin/tsx" "${ROOT}toolkit/cli/main.ts" "$@"\n`,
+      'bin/eigenx-tee': `#!/bin/sh\nexec "${process.execPath}" "${await locateCli()}" "$@"\n`,
       'eigenx.toml': configOf(APP),
       'chart/Chart.yaml': 'apiVersion: v2\nname: chart\nversion: 1.0.0\n',
       'chart/values.yaml': `image: ${image}:1.0\n`,
