@@ -6,7 +6,7 @@
 import { copyFile, mkdir, readdir, readFile, writeFile } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { type BuildOptions, type BuildResult, build, type Plugin } from 'esbuild'
+import { type BuildOptions, type BuildResult, build, type Plugin, type ResolveResult } from 'esbuild'
 import { allPackages, type Contents, readContents } from './contents.ts'
 import { SIDECAR_OPTIONS, withoutUnusedModules } from './https-sidecar.ts'
 import { asComment, NOTICES_FILE, noticesOf } from './notices.ts'
@@ -39,17 +39,25 @@ const SMALLER = { minifySyntax: true, minifyWhitespace: true, lineLimit: 120 }
 /** Marks what a plugin asks the bundler itself to resolve. */
 const ASKED = {}
 
+/** An ASN.1 package, or a relative path without an extension, which is how those packages import their files. */
+const ASN1_IMPORT = /@peculiar\/asn1-|^\.[./]*[^.]*$/
+/** esbuild reads the folders and manifests again for each call of `resolve`, so all builds share the results. */
+const resolutions = new Map<string, Promise<ResolveResult>>()
+
 const OTHER_WORDLISTS = /bip39\/src\/wordlists\/[^e]/
 
 /** What libraries do at their start and nobody needs. */
 const quickStart: Plugin = {
   name: 'quick start',
-  setup: ({ onLoad, onResolve, resolve }) => {
+  setup: ({ initialOptions, onLoad, onResolve, resolve }) => {
     // The packages of ASN.1 compute a hundred structures when they are loaded, and few are read here.
     // None of their modules does anything for others but export, which their manifests do not say.
-    onResolve({ filter: /^\.|@peculiar\/asn1-/ }, async ({ path, pluginData, ...from }) => {
+    onResolve({ filter: ASN1_IMPORT }, async ({ path, pluginData, ...from }) => {
       if (pluginData === ASKED || !/@peculiar.asn1-/.test(path + from.importer)) return undefined
-      return { ...(await resolve(path, { ...from, pluginData: ASKED })), sideEffects: false }
+      const key = JSON.stringify([initialOptions.platform, from.kind, from.resolveDir, path])
+      const resolution = resolutions.get(key) ?? resolve(path, { ...from, pluginData: ASKED })
+      resolutions.set(key, resolution)
+      return { ...(await resolution), sideEffects: false }
     })
     // viem loads this for WebSocket providers. Ours are all HTTP, but the import would still leave
     // a chunk with `ws` in every program that is split into files.
