@@ -124,7 +124,6 @@ export function tierOf(path: string): Tier {
 }
 
 const hasVariants = (path: string): boolean =>
-  path.includes('.long.') &&
   readFileSync(new URL(path, import.meta.url), 'utf8').includes("/kit/variants.ts'")
 
 /** @returns The paths of the test files that these tiers run. */

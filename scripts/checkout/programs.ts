@@ -1,5 +1,13 @@
 /** Stands in for toolkit/built/programs.ts, and bundles each program when it is needed. @module */
-import { existsSync, mkdirSync, mkdtempSync, renameSync, rmSync } from 'node:fs'
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { readEnvironment } from '../../sdk/environment.ts'
@@ -8,6 +16,7 @@ import { readEnvironment } from '../../sdk/environment.ts'
 export const BUILD_CACHE = 'EIGENX_TEE_TEST_BUILDS'
 
 const GUEST = 'rootfs/usr/local/lib/eigenx-tee/helper.mjs'
+const SIDECAR = 'sidecar.cjs'
 
 export async function locateCli(): Promise<string> {
   const { bundleCli } = await import('../bundle.ts')
@@ -26,11 +35,12 @@ export function readDiskServer(): Promise<string> {
   return diskServer
 }
 
-let httpsSidecar: Promise<{ program: string }> | undefined
-
 export async function readHttpsSidecar(): Promise<string> {
-  httpsSidecar ??= import('../bundle.ts').then(({ bundleHttpsSidecar }) => bundleHttpsSidecar())
-  return (await httpsSidecar).program
+  const built = await buildOnce('https', async (folder) => {
+    const { bundleHttpsSidecar } = await import('../bundle.ts')
+    writeFileSync(join(folder, SIDECAR), (await bundleHttpsSidecar()).program)
+  })
+  return readFileSync(join(built, SIDECAR), 'utf8')
 }
 
 /** Lies below node_modules, so that a bundle finds libsql. Its caller removes it. */

@@ -1,6 +1,6 @@
 /**
- * Splits the cases of a long test between its own tier and the extended tier. The extended tier runs
- * every long test that imports this module.
+ * Splits the cases of a test between its own tier and the extended tier. The extended tier runs
+ * every test file that imports this module.
  * @module
  */
 import { selectedTiers, type Tier } from '../tiers.ts'
@@ -18,3 +18,6 @@ export function selectVariants<T>(
     isMain(one, index) ? tiers.some((tier) => tier !== 'extended') : tiers.includes('extended'),
   )
 }
+
+/** For a costly property. Only the extended tier tries all these inputs, and other tiers the first fifth. */
+export const countRuns = (all: number): number => (IS_EXTENDED ? all : Math.ceil(all / 5))

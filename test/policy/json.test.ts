@@ -1,6 +1,7 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { readStrictJson } from '../../policy/json.ts'
+import { countRuns } from '../kit/variants.ts'
 
 describe('strict JSON', () => {
   it('reads every value that JSON.stringify writes', () => {
@@ -20,7 +21,7 @@ describe('strict JSON', () => {
       fc.property(fc.stringMatching(/^[[\]{}",:0-9.eE+\-truefalsn \\/]{0,24}$/), (text) => {
         if (readStrictJson(text).ok) expect(() => JSON.parse(text)).not.toThrow()
       }),
-      { numRuns: 3000 },
+      { numRuns: countRuns(3000) },
     )
   })
 

@@ -9,6 +9,7 @@ import { toBase64Url } from '../../../sdk/bytes.ts'
 import { EigenxError } from '../../../sdk/errors.ts'
 import { encodeAzureSnpJson, encodeAzureTdxJson } from '../../kit/azure-evidence.ts'
 import { refusalOf } from '../../kit/errors.ts'
+import { countRuns } from '../../kit/variants.ts'
 import { malformed } from '../amd/kit.ts'
 import { snpVm, tdxVm } from './kit.ts'
 
@@ -163,7 +164,7 @@ describe('random input', () => {
           expect(error).toBeInstanceOf(EigenxError)
         }
       }),
-      { numRuns: 2000 },
+      { numRuns: countRuns(2000) },
     )
 
   it('is refused with a typed error by every parser', async () => {
@@ -176,7 +177,7 @@ describe('random input', () => {
         property(string(), (text) => {
           expect(refusalOf(() => parse(text))).toMatchObject({ code: 'EVIDENCE_MALFORMED' })
         }),
-        { numRuns: 500 },
+        { numRuns: countRuns(500) },
       )
   })
 

@@ -5,6 +5,7 @@ import type { AppIdentity } from '../../../helper/identity/identity.ts'
 import { responseSchemas } from '../../../helper/socket/api.ts'
 import type { HelperAppDeps } from '../../../helper/socket/app.ts'
 import { EigenxError } from '../../../sdk/errors.ts'
+import { countRuns } from '../../kit/variants.ts'
 import { APP_ID, identityOf, makeCluster, makeHelper } from '../kit.ts'
 
 const cluster = makeCluster(3)
@@ -314,7 +315,7 @@ test('no garbage request on loopback gets a secret or status 500', async () => {
         expect(await response.text()).not.toContain(SECRET)
       },
     ),
-    { numRuns: 500 },
+    { numRuns: countRuns(500) },
   )
 })
 

@@ -18,7 +18,7 @@ import { encodeWireSnpEvidence } from '../../../certs/amd/wire.ts'
 import type { SnpProduct, SnpTcb } from '../../../certs/evidence/types.ts'
 import { amdName, PSS, RSA, signReport } from '../../../toolkit/sim/amd.ts'
 import { makeCertificate, makeKeys, YEAR_SECONDS } from '../../../toolkit/sim/certificates.ts'
-import { createTestRsaKeys } from '../rsa-keys.ts'
+import { getTestRsaKeys } from '../rsa-keys.ts'
 import { encodeAaJson } from './agent-json.ts'
 import { encodeReport, healthyReport, type SnpReportFields } from './snp-report.ts'
 
@@ -85,18 +85,18 @@ export type SnpAuthorityInput = {
   keys: SnpKeys
 }
 
-/** RSA-4096 keys, which take seconds. */
-export async function makeSnpKeys(): Promise<SnpKeys> {
+/** One of two sets of RSA-4096 keys, which are the same in every process. */
+export async function makeSnpKeys(set: 0 | 1 = 0): Promise<SnpKeys> {
   const load = (key: KeyObject, usage: KeyUsage) =>
     crypto.subtle.importKey('jwk', key.export({ format: 'jwk' }), RSA, true, [usage])
-  const make = async (): Promise<CryptoKeyPair> => {
-    const { privateKey, publicKey } = createTestRsaKeys(RSA.modulusLength)
+  const make = async (role: number): Promise<CryptoKeyPair> => {
+    const { privateKey, publicKey } = getTestRsaKeys(RSA.modulusLength, 3 * set + role)
     return {
       privateKey: await load(privateKey, 'sign'),
       publicKey: await load(publicKey, 'verify'),
     }
   }
-  const [ark, ask, asvk] = await Promise.all([make(), make(), make()])
+  const [ark, ask, asvk] = await Promise.all([make(0), make(1), make(2)])
   return { ark, ask, asvk }
 }
 

@@ -10,6 +10,7 @@ import { createSecp256k1 } from '../../../sdk/crypto/mcl.ts'
 import { setSecp256k1Engine } from '../../../sdk/crypto/secp256k1-sums.ts'
 import { DELEGATE_TYPES, delegateDomain } from '../../../sdk/wire/delegation.ts'
 import { testProperty } from '../../kit/property.ts'
+import { countRuns } from '../../kit/variants.ts'
 
 const N = secp256k1.Point.Fn.ORDER
 const mcl = await createSecp256k1()
@@ -21,7 +22,9 @@ const word = fc
 const v = fc.constantFrom('0x00', '0x01', '0x1b', '0x1c', '0x02', '0x1d', '0x36', '0x37')
 const text = fc.oneof(fc.string({ unit: 'binary' }), fc.constantFrom('0x02ab', '\ud800'))
 
-testProperty([fc.integer({ min: 1 }), text, text, fc.tuple(word, word, v)], { numRuns: 150 })(
+testProperty([fc.integer({ min: 1 }), text, text, fc.tuple(word, word, v)], {
+  numRuns: countRuns(150),
+})(
   'both engines recover the same signer as viem, or none',
   async (chainId, ephemeralPubKey, targetPubKey, parts) => {
     const [message, authorization] = [{ ephemeralPubKey, targetPubKey }, concat(parts)]

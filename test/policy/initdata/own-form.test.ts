@@ -4,6 +4,7 @@ import { expect, test } from 'vitest'
 import { encodeInitdata, parseInitdata, stringifyInitdata } from '../../../policy/initdata/parse.ts'
 import { utf8ToBytes } from '../../../sdk/bytes.ts'
 import { testProperty } from '../../kit/property.ts'
+import { countRuns } from '../../kit/variants.ts'
 
 const write = (text: string) => stringifyInitdata({ algorithm: 'sha384', data: { 'a.toml': text } })
 function read(toml: string) {
@@ -44,13 +45,12 @@ const PIECES = [
   '"\n"b.toml" = "',
 ]
 
-testProperty([fc.array(fc.constantFrom(...PIECES), { maxLength: 3 })], { numRuns: 1500 })(
-  'a trailing comment, which only the TOML parser reads, changes no result',
-  (pieces) => {
-    const toml = write('TEXT').replace('TEXT', pieces.join(''))
-    expect(read(toml)).toEqual(read(`${toml}# comment\n`))
-  },
-)
+testProperty([fc.array(fc.constantFrom(...PIECES), { maxLength: 3 })], {
+  numRuns: countRuns(1500),
+})('a trailing comment, which only the TOML parser reads, changes no result', (pieces) => {
+  const toml = write('TEXT').replace('TEXT', pieces.join(''))
+  expect(read(toml)).toEqual(read(`${toml}# comment\n`))
+})
 
 test('the limit on escapes does not apply to the form that `release prepare` writes', () => {
   const text = '"'.repeat(200_001)

@@ -70,7 +70,7 @@ it('multi-scalar multiplication is correct for 64 and for 65 points', () => {
     const sum = BigInt((count * (count + 1)) / 2)
     const points = scalars.map(() => base)
     expect(serializeG1(g1Msm(points, scalars))).toEqual(serializeG1(multiplyG1(base, sum)))
-    const others = scalars.map(() => multiplyG2Generator(1n))
+    const others = Array(count).fill(multiplyG2Generator(1n))
     expect(serializeG2(g2Msm(others, scalars))).toEqual(serializeG2(multiplyG2Generator(sum)))
   }
 })

@@ -9,7 +9,9 @@ import {
   verifyDelegated,
 } from '../../../sdk/crypto/delegation.ts'
 import { decryptEcies, encryptEcies } from '../../../sdk/crypto/ecies.ts'
+import { memoize } from '../../kit/memoize.ts'
 import { testProperty } from '../../kit/property.ts'
+import { countRuns, selectVariants } from '../../kit/variants.ts'
 import nox from '../../vectors/nox/delegate.json' with { type: 'json' }
 import { shareAmong } from '../delegation-kit.ts'
 
@@ -18,10 +20,10 @@ const K = bytes(nox.ephemeralPubKey)
 const { operators, shares, publicShares, publicKey } = shareAmong(7, BigInt(nox.eccPrivateKey))
 const shareOf = (i: number) => shares[i] ?? 0n
 const publicShareOf = (i: number) => publicShares[i] ?? new Uint8Array()
-const answerOf = (i: number) => ({
+const answerOf = memoize((i: number) => ({
   operator: operators[i] ?? '0x',
   partial: delegate(shareOf(i), [K]).partials[0] ?? new Uint8Array(),
-})
+}))
 const points = (count: number) =>
   Array.from({ length: count }, (_, i) => secp256k1.Point.BASE.multiply(BigInt(i + 2)).toBytes())
 
@@ -56,7 +58,7 @@ describe('the secret of a ciphertext', () => {
     )
   })
 
-  testProperty([fc.uint8Array({ maxLength: 300 })], { numRuns: 10 })(
+  testProperty([fc.uint8Array({ maxLength: 300 })], { numRuns: countRuns(10) })(
     'opens what was encrypted to the shared key',
     (plaintext) => {
       const sealed = encryptEcies(publicKey, plaintext)
@@ -67,7 +69,7 @@ describe('the secret of a ciphertext', () => {
 })
 
 describe('the proof of a batch', () => {
-  test.each([1, 2, 64])(
+  test.each(selectVariants([1, 2, 64], (n) => n < 64))(
     'the proof for %i partials verifies only under its operator’s public share',
     (n) => {
       const answer = delegate(shareOf(0), points(n))

@@ -14,6 +14,7 @@ import {
 } from '../../../sdk/protocol/bn254.ts'
 import { startBn254 } from '../../../sdk/protocol/bn254-mcl.ts'
 import { isSignedBy, statementDigest } from '../../../sdk/protocol/digest.ts'
+import { countRuns } from '../../kit/variants.ts'
 import vectors from '../../vectors/protocol/vectors_gnark.json' with { type: 'json' }
 
 const digest = sha256(utf8ToBytes('digest'))
@@ -77,7 +78,7 @@ describe('hashing to G1', () => {
         const y = fromUintBE(point.subarray(32))
         expect((y * y - x * x * x - 3n) % P).toBe(0n)
       }),
-      { numRuns: 30 },
+      { numRuns: countRuns(30) },
     )
   })
 })

@@ -20,5 +20,7 @@ it.each([
 ])('bash completes "%s" to "%s"', (typed, expected) => {
   const words = ['eigenx-tee', ...typed.split(' ')]
   const call = `COMP_WORDS=("$@"); COMP_CWORD=$(($# - 1)); _eigenx_tee; printf %s "\${COMPREPLY[*]}"`
-  expect(String(execFileSync('bash', ['-c', `${script}\n${call}`, '-', ...words]))).toBe(expected)
+  expect(String(execFileSync('bash', ['--norc', '-c', `${script}\n${call}`, '-', ...words]))).toBe(
+    expected,
+  )
 })

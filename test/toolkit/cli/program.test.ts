@@ -4,6 +4,7 @@ import { expect, test } from 'vitest'
 import { locateCli } from '../../../scripts/checkout/programs.ts'
 import { VERSION } from '../../../sdk/version.ts'
 import { runCli } from '../../kit/cli.ts'
+import { memoize } from '../../kit/memoize.ts'
 
 test('the version printed is the version of the package', async () => {
   const manifest: unknown = JSON.parse(
@@ -14,7 +15,7 @@ test('the version printed is the version of the package', async () => {
   expect([code, out]).toEqual([0, [VERSION]])
 })
 
-async function helpOf(path: readonly string[]): Promise<{ help: string; commands: string[] }> {
+async function readHelp(path: readonly string[]): Promise<{ help: string; commands: string[] }> {
   const { code, out } = await runCli([...path, '--help'])
   expect(code).toBe(0)
   const help = out.join('\n')
@@ -22,6 +23,7 @@ async function helpOf(path: readonly string[]): Promise<{ help: string; commands
   const commands = [...list.matchAll(/^ {2}([a-z][a-z-]*)/gm)].map((match) => match[1] ?? '')
   return { help, commands: commands.filter((name) => name !== 'help') }
 }
+const helpOf = memoize(readHelp)
 
 /** Every command, found in the help of the one above it. */
 async function leaves(path: readonly string[] = []): Promise<string[][]> {

@@ -16,6 +16,7 @@ import { encodeAzureSnpJson, encodeAzureTdxJson } from '../../kit/azure-evidence
 import { runCli } from '../../kit/cli.ts'
 import { sharedVectors } from '../../kit/shared-vectors.ts'
 import { authorityOf, NOW } from '../../kit/snp-authority.ts'
+import { selectVariants } from '../../kit/variants.ts'
 import { annotated, makeInitdata } from '../../kms/kit.ts'
 
 const now = new Date(NOW * 1000)
@@ -52,7 +53,9 @@ const rootsOf = (name: string) =>
   name.startsWith('tdx') ? ['--tdx-roots', 'roots.pem'] : ['--snp-roots', 'roots.json']
 const reportData = ['--report-data', bytesToHex(REPORT_DATA)]
 
-describe.each(['snp-0.json', 'snp-2.json', 'tdx-0.json', 'tdx-2.json'])('%s', (name) => {
+const FILES = ['snp-0.json', 'snp-2.json', 'tdx-0.json', 'tdx-2.json']
+
+describe.each(selectVariants(FILES, (name) => name.endsWith('2.json')))('%s', (name) => {
   it('evidence is accepted with the initdata in PCR 8 and the required report data', async () => {
     const { code, json } = await verify(name, 'document', ...rootsOf(name), ...reportData)
     expect(json.refusal).toBeUndefined()

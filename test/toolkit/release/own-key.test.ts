@@ -6,6 +6,7 @@ import { evmAccount } from '../../../sdk/crypto/wallets.ts'
 import { holdsKeyOf } from '../../../toolkit/secrets/account-keys.ts'
 import { holdsCredential } from '../../../toolkit/secrets/detector.ts'
 import { devKey } from '../../../toolkit/sim/contracts/deploy.ts'
+import { selectVariants } from '../../kit/variants.ts'
 import { type FakeChain, fakeChain } from './chain-kit.ts'
 import { deployFiles, manifestOf } from './deploy-kit.ts'
 import { checkout } from './kit.ts'
@@ -22,12 +23,17 @@ afterEach(() => {
 const phraseOf = (byte: number, length: number) =>
   entropyToMnemonic(createHash('sha256').update(`${byte}`).digest().subarray(0, length))
 
-test.each([
-  [32, 2, ','],
-  [32, 3, ' '],
-  [16, 3, ';'],
-  [16, 4, '" "'],
-])('a phrase is found among others: %i bytes, %i phrases, between them %j', (size, count, gap) => {
+test.each(
+  selectVariants<[number, number, string]>(
+    [
+      [32, 2, ','],
+      [32, 3, ' '],
+      [16, 3, ';'],
+      [16, 4, '" "'],
+    ],
+    ([, , gap]) => gap === ' ',
+  ),
+)('a phrase is found among others: %i bytes, %i phrases, between them %j', (size, count, gap) => {
   const phrases = Array.from({ length: count }, (_, at) => phraseOf(at, size))
   const text = `wallet ${phrases.join(gap)} end`
   expect(holdsCredential('WALLETS', text)).toBe(true)

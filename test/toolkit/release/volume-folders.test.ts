@@ -7,6 +7,7 @@ import { toWorkload } from '../../../toolkit/assessment/workload.ts'
 import { applyStrictness, missingFlags } from '../../../toolkit/chain/changes.ts'
 import { readReleaseFolder } from '../../../toolkit/release/folder/folder.ts'
 import { planPublication } from '../../../toolkit/release/plan/plan-app.ts'
+import { memoize } from '../../kit/memoize.ts'
 import { makeRelease } from '../../kms/kit.ts'
 import { checkout, readerOf } from './kit.ts'
 
@@ -31,7 +32,9 @@ spec:
 `
 const APP = box('app', mount('/data'))
 
-async function prepare(yaml: string, runtimeClass = 'kata-remote', flags = '') {
+/** Many cases begin with the same release. */
+const prepare = memoize(prepareFolder)
+async function prepareFolder(yaml: string, runtimeClass = 'kata-remote', flags = '') {
   const app = checkout({
     'pod.yaml': yaml,
     'image.json': '{"config":{"Entrypoint":["/app"]}}',

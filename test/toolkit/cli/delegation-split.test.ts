@@ -1,12 +1,16 @@
 /** The chain and the operators' ports are stand-ins; the command is the real one. */
 import { privateKeyToAddress } from 'viem/accounts'
-import { expect, test, vi } from 'vitest'
+import { afterAll, beforeAll, expect, test, vi } from 'vitest'
+import * as readChain from '../../../helper/quorum/read-chain.ts'
 import { parseSplitKey } from '../../../kms/epoch/import/split-key.ts'
+import * as transport from '../../../kms/peer/transport.ts'
 import { lowerHex, toHex } from '../../../sdk/bytes.ts'
+import * as operators from '../../../sdk/chain/operators.ts'
 import { signStatement } from '../../../sdk/protocol/digest.ts'
 import { ristrettoPublicKey } from '../../../sdk/protocol/ristretto.ts'
 import { encodeEncryptionKey, encryptionKeyStatement } from '../../../sdk/protocol/terms.ts'
 import type { Domain } from '../../../sdk/protocol/types.ts'
+import * as appChain from '../../../toolkit/chain/app-chain.ts'
 import { runCli } from '../../kit/cli.ts'
 
 const CONTRACT = `0x${'c0'.repeat(20)}`
@@ -15,7 +19,7 @@ const everyone = keys.map((key) => lowerHex(privateKeyToAddress(toHex(key))))
 const committee = everyone.slice(0, 4)
 const chain = { registered: everyone, masterPublicKey: new Uint8Array(96) }
 
-vi.mock('../../../toolkit/chain/app-chain.ts', () => ({
+const standIns = {
   readChainConfig: async () => ({
     chain: { chainId: 1, rpcUrls: ['http://127.0.0.1:1'], quorum: 1 },
     operators: {
@@ -23,26 +27,18 @@ vi.mock('../../../toolkit/chain/app-chain.ts', () => ({
       ...{ operatorSetId: 0, masterPublicKey: '00'.repeat(96) },
     },
   }),
-}))
-vi.mock('../../../helper/quorum/read-chain.ts', () => ({
   // As the real one, it trusts the registered operators if it gets a pinned key.
   createQuorumViewer: (config: { operators: { masterPublicKey?: string } }) => async () => {
     const members = config.operators.masterPublicKey ? chain.registered : committee
     const tables = [{ version: 1, publicShares: new Map(members.map((one) => [one, one])) }]
     return { tables, attestationTime: 1, masterPublicKey: chain.masterPublicKey }
   },
-}))
-vi.mock('../../../sdk/chain/operators.ts', async (original) => ({
-  ...(await original<object>()),
   readOperatorSet: async () => ({
     operators: chain.registered.map((address) => ({
       address,
       signingKey: { curve: 'ecdsa', address },
     })),
   }),
-}))
-vi.mock('../../../kms/peer/transport.ts', async (original) => ({
-  ...(await original<object>()),
   createPeerTransport: ({ domain }: { domain: Domain }) => ({
     fetchEncryptionKey: async ({ address }: { address: `0x${string}` }) => {
       const record = { operator: address, encryptionKey: ristrettoPublicKey(5n), sequence: 1 }
@@ -51,7 +47,16 @@ vi.mock('../../../kms/peer/transport.ts', async (original) => ({
       return encodeEncryptionKey({ ...record, signature })
     },
   }),
-}))
+}
+beforeAll(() => {
+  vi.spyOn(appChain, 'readChainConfig').mockImplementation(standIns.readChainConfig as never)
+  vi.spyOn(readChain, 'createQuorumViewer').mockImplementation(standIns.createQuorumViewer as never)
+  vi.spyOn(operators, 'readOperatorSet').mockImplementation(standIns.readOperatorSet as never)
+  vi.spyOn(transport, 'createPeerTransport').mockImplementation(
+    standIns.createPeerTransport as never,
+  )
+})
+afterAll(() => vi.restoreAllMocks())
 
 async function split(changes: Partial<typeof chain>, named: readonly string[] = []) {
   Object.assign(chain, { registered: everyone, masterPublicKey: new Uint8Array(96) }, changes)
