@@ -35,8 +35,8 @@ export default defineConfig({
     hookTimeout: 120_000,
     // Polls wait for something that must happen. Their default of one second is a race on a busy machine.
     expect: { poll: { timeout: 30_000 }, requireAssertions: true },
-    // Many tests wait for blocks and processes: on two cores one worker would leave a core idle.
-    maxWorkers: Math.max(2, availableParallelism() - 1),
+    // Many tests wait for blocks and processes: on two cores, two workers leave a tenth of the time idle.
+    maxWorkers: Math.max(3, availableParallelism() - 1),
     execArgv: [
       // BigInt arithmetic makes much short-lived garbage.
       ...['--min-semi-space-size=64', '--max-semi-space-size=64'],

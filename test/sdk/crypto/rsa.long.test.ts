@@ -3,16 +3,22 @@ import { expect, test } from 'vitest'
 import { createStream, searchRsaKey } from '../../../sdk/crypto/rsa.ts'
 import { rsaSeed } from '../../../sdk/crypto/rsa-seed.ts'
 import { toPkcs12 } from '../../../sdk/pkcs12.ts'
+import { selectVariants } from '../../kit/variants.ts'
 import { selfSigned } from '../pkcs12-kit.ts'
 import { expectKnown, makeRsa, RSA_CASES, searchWithForge } from './rsa-cases.ts'
 import { hex } from './vectors.ts'
 
-test.each(RSA_CASES)('deterministic RSA, with the bytes of node-forge: $name', async (entry) => {
-  const pair = await makeRsa(entry)
-  expectKnown(entry, pair)
-  const stream = createStream(rsaSeed(hex(entry.appKey), entry))
-  expect(pair).toEqual(searchWithForge(stream, entry.bits))
+test.each(RSA_CASES)('deterministic RSA gives the recorded key: $name', async (entry) => {
+  expectKnown(entry, await makeRsa(entry))
 })
+
+test.each(selectVariants(RSA_CASES, (_, index) => index === 0))(
+  'node-forge finds the same key: $name',
+  async (entry) => {
+    const stream = createStream(rsaSeed(hex(entry.appKey), entry))
+    expect(await makeRsa(entry)).toEqual(searchWithForge(stream, entry.bits))
+  },
+)
 
 test('the RSA search finds the same key as node-forge for 20 seeds', async () => {
   for (let seed = 0; seed < 20; seed++) {

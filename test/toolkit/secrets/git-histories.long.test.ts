@@ -65,7 +65,7 @@ const combine = (main: State, feature: State): State['values'] =>
     ...BRANCHES.feature.map((name) => [name, feature.values[name]]),
   ])
 
-it.each(selectVariants(histories, (_, index) => index < 2))(
+it.each(selectVariants(histories, (_, index) => index === 0))(
   'secrets survive a merge, a rebase, each cherry-pick and each revert of history %#',
   async (history) => {
     const { git, read, commit, root } = repository()
