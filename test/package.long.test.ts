@@ -1,6 +1,7 @@
 /**
  * What npm installs: how much it is, that its types hold in strict projects, and that somebody who
- * follows the tutorial word for word gets what it promises.
+ * follows the tutorial word for word gets what it promises. Commands use the Node on PATH, which may be
+ * older than the one that runs this file.
  */
 import { execFile } from 'node:child_process'
 import {
@@ -46,7 +47,7 @@ beforeAll(async () => {
   outside = await mkdtemp(join(tmpdir(), 'eigenx-tee-installs-'))
   tarball = await pack(outside)
   const cli = join(ROOT, 'dist/helper/cli/main.js')
-  const { stdout } = await run(process.execPath, [cli, 'sdk', 'vendor'], { cwd: project })
+  const { stdout } = await run('node', [cli, 'sdk', 'vendor'], { cwd: project })
   await writeFile(join(project, 'package.json'), '{}')
   const flags = ['--offline', '--no-audit', '--no-fund']
   await run('npm', ['install', ...flags, stdout.trim()], { cwd: project })
@@ -102,7 +103,7 @@ describe.each(SOURCES)('the package from %s', (source) => {
 
   test('gives an app its mnemonic, and every entry works', async () => {
     await copyFile(join(ROOT, 'test/package-app.mjs'), join(cwd, 'app.mjs'))
-    const { stdout } = await run(process.execPath, ['app.mjs'], { cwd })
+    const { stdout } = await run('node', ['app.mjs'], { cwd })
     const { addresses, ...results } = JSON.parse(stdout)
     expect([...Object.keys(results), './package.json'].sort()).toEqual(
       Object.keys(manifest.exports).sort(),
@@ -131,7 +132,7 @@ describe.each(SOURCES)('the package from %s', (source) => {
     const { stdout } = await program('eigenx-tee', 'image', 'check', 'rootfs')
     expect(stdout).toMatch(/Helper +starts at boot/)
     const helper = join(cwd, 'rootfs/usr/local/lib/eigenx-tee/helper.mjs')
-    expect((await run(process.execPath, [helper, '--version'])).stdout).toContain(manifest.version)
+    expect((await run('node', [helper, '--version'])).stdout).toContain(manifest.version)
   })
 })
 
@@ -199,7 +200,7 @@ test('the client loads with import and with require', async () => {
     ['--input-type=module', '-e', imported],
     ['-e', required],
   ])
-    expect((await run(process.execPath, code, { cwd: project })).stdout).toBe('function\n')
+    expect((await run('node', code, { cwd: project })).stdout).toBe('function\n')
 })
 
 test('every entry survives an app that is bundled as CommonJS', async () => {
@@ -214,21 +215,21 @@ test('every entry survives an app that is bundled as CommonJS', async () => {
     platform: 'node',
     outfile: join(project, 'app.cjs'),
   })
-  const { stdout } = await run(process.execPath, ['app.cjs'], { cwd: project })
+  const { stdout } = await run('node', ['app.cjs'], { cwd: project })
   expect(stdout).toMatch(/^([1-9]\n){4}$/)
 })
 
 test('without acme-client, ordering a certificate names the package', async () => {
   const use = `import { getAcmeAccountUrl } from 'eigenx-tee-sdk/tls'
     await getAcmeAccountUrl({ getTlsKey: async () => ({ privateKey: '' }) })`
-  const ended = run(process.execPath, ['--input-type=module', '-e', use], { cwd: project })
+  const ended = run('node', ['--input-type=module', '-e', use], { cwd: project })
   await expect(ended).rejects.toThrow('needs the package acme-client')
 })
 
 test('an uncaught error is printed with its hint, and without pages of code', async () => {
   const use =
     "import('eigenx-tee-sdk').then((sdk) => sdk.createClient({ endpoint: '/no/one' }).info())"
-  const { stderr } = await run(process.execPath, ['-e', use], { cwd: project }).catch((end) => end)
+  const { stderr } = await run('node', ['-e', use], { cwd: project }).catch((end) => end)
   expect(stderr).toMatch(/^EigenxError: no helper answers at \/no\/one$[\s\S]* hint: /m)
   expect(stderr.length).toBeLessThan(2500)
 })

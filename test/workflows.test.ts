@@ -53,7 +53,7 @@ function runCi(tiers: string[], failing = 'nothing') {
     `[ ${failing} != install ] || exit 8\necho "> install"`,
   )
   writeFileSync(join(folder, '.ci/install-generators'), 'echo "> generators"')
-  const npm = `#!/bin/sh\ncase $PATH in /opt/*) on='on the new Node' ;; esac\necho ">" $EIGENX_TEE_TEST_TIERS $1 $2 $on\n[ "$2" != ${failing} ] || exit 7\n`
+  const npm = `#!/bin/sh\ncase $EIGENX_TEE_TEST_NODE in /opt/*) on='on the new Node' ;; esac\necho ">" $EIGENX_TEE_TEST_TIERS $1 $2 $on\n[ "$2" != ${failing} ] || exit 7\n`
   writeFileSync(join(folder, 'npm'), npm, { mode: 0o700 })
   const env = { PATH: `${folder}:/usr/bin:/bin` }
   const script = join(folder, '.ci/run')
@@ -68,7 +68,7 @@ test('.ci/run without arguments runs every tier but the extended one', () => {
     ...['ci', 'run lint', 'run typecheck', 'run unused', 'test'],
     'simulation run test:delegation',
     'simulation,devnet,system run test:long on the new Node',
-    'simulation,devnet run test:long',
+    'unit,simulation,devnet,system run test:long',
   ])
   expect(calls.slice(1, -2)).toContain('install')
 })

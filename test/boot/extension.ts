@@ -5,7 +5,6 @@
  */
 import { mkdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { readEnvironment } from '../../sdk/environment.ts'
 import { formatVerity } from '../../toolkit/image/extension/disk.ts'
 import {
   COCO,
@@ -33,9 +32,6 @@ export const MOUNT_POINT = '/run/kata-extensions/coco'
 export const INITDATA = '/run/confidential-containers/initdata/initdata.toml'
 /** In the disk's file `NOTICE`. */
 export const UNUSED = 'Nothing in the guest opens this file.'
-
-/** Set the variable to boot another version of Node.js than the one that runs the tests. */
-const NODE = readEnvironment('EIGENX_TEE_TEST_NODE') ?? process.execPath
 
 const MOUNT = script(`\
 disk=/dev/$(grep -l '^extension-coco$' /sys/block/*/serial | cut -d/ -f4)
@@ -166,7 +162,7 @@ export async function buildExtensionGuest(
   await writeFile(at('kata.toml'), kataConfigOf(root, options.parameters))
   await eigenxTee(
     launch.project,
-    ...['image', 'extension', '--coco', at('coco'), '--node', NODE],
+    ...['image', 'extension', '--coco', at('coco'), '--node', process.execPath],
     ...['--add', `eigenx/bin/dmsetup=${ADDED.dmsetup}`, ...(options.args ?? [])],
     ...['--kata-config', at('kata.toml'), '--out', at('out')],
   )

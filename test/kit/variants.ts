@@ -19,5 +19,8 @@ export function selectVariants<T>(
   )
 }
 
-/** For a costly property. Only the extended tier tries all these inputs, and other tiers the first fifth. */
+/**
+ * For a costly property: only the extended tier tries all these inputs, and other tiers the first fifth.
+ * Do not combine it with `examples`, which fast-check counts as runs.
+ */
 export const countRuns = (all: number): number => (IS_EXTENDED ? all : Math.ceil(all / 5))

@@ -27,7 +27,6 @@ import {
   startAnvil,
 } from '../../kit/anvil.ts'
 import { startRpcProxy } from '../../kit/rpc-proxy.ts'
-import { selectVariants } from '../../kit/variants.ts'
 
 let anvil: Anvil
 let devnet: Devnet
@@ -281,7 +280,7 @@ describe('the contract', () => {
     expect(entries).toHaveLength(47)
   })
 
-  it.each(selectVariants([48, 80], (posts) => posts === 80))(
+  it.each([48, 80])(
     'EpochLog version 2 accepts a complaint and an entry after %i full junk posts in their block',
     async (posts) => {
       const set = newSet()

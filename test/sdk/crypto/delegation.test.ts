@@ -11,7 +11,7 @@ import {
 import { decryptEcies, encryptEcies } from '../../../sdk/crypto/ecies.ts'
 import { memoize } from '../../kit/memoize.ts'
 import { testProperty } from '../../kit/property.ts'
-import { countRuns, selectVariants } from '../../kit/variants.ts'
+import { countRuns } from '../../kit/variants.ts'
 import nox from '../../vectors/nox/delegate.json' with { type: 'json' }
 import { shareAmong } from '../delegation-kit.ts'
 
@@ -69,7 +69,7 @@ describe('the secret of a ciphertext', () => {
 })
 
 describe('the proof of a batch', () => {
-  test.each(selectVariants([1, 2, 64], (n) => n < 64))(
+  test.each([1, 2, 64])(
     'the proof for %i partials verifies only under its operator’s public share',
     (n) => {
       const answer = delegate(shareOf(0), points(n))

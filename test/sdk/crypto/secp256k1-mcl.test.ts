@@ -13,7 +13,6 @@ import {
   setSecp256k1Engine,
   sumPoints,
 } from '../../../sdk/crypto/secp256k1-sums.ts'
-import { countRuns } from '../../kit/variants.ts'
 
 const { Point } = secp256k1
 const { BASE, ZERO, Fn, Fp } = Point
@@ -53,7 +52,7 @@ test('both engines add up the same points', async () => {
   }
   const many = Array.from({ length: 130 }, (_, i): [typeof BASE, bigint] => [BASE, BigInt(i)])
   await fc.assert(fc.property(terms, isSame), {
-    numRuns: countRuns(25),
+    numRuns: 25,
     examples: [
       [[[ZERO, 5n]]],
       [[[BASE, 0n]]],
@@ -85,7 +84,7 @@ test('both engines multiply by the same secret', async () => {
     const product = agreed(() => multiplySecretly(p, k).toAffine())
     expect(product).toEqual(p.multiply(k).toAffine())
   }
-  await fc.assert(fc.property(point, scalar, isSame), { numRuns: countRuns(20) })
+  await fc.assert(fc.property(point, scalar, isSame), { numRuns: 20 })
 })
 
 test('both engines take the same bytes for a point', async () => {
@@ -107,7 +106,7 @@ test('both engines take the same bytes for a point', async () => {
     parse(bytes)
   }
   const examples = [0, 1, 2, 3, 4, 5, 6, 7].map((bit): [bigint, number] => [5n, bit])
-  await fc.assert(fc.property(scalar, fc.nat(263), isSame), { numRuns: countRuns(40), examples })
+  await fc.assert(fc.property(scalar, fc.nat(263), isSame), { numRuns: 40, examples })
   // The x of p + 1 is that of 1, which is on the curve.
   expect(parse(headed(2, uintBE(1n, 32)))).not.toBe('refused')
   const hostile = [
@@ -150,10 +149,7 @@ describe('a signature', () => {
       [uintBE(N, 32), 1n, 256],
       [uintBE(N - 1n, 32), 2n, 512],
     ]
-    await fc.assert(fc.property(texts, scalar, fc.nat(), isSame), {
-      numRuns: countRuns(25),
-      examples,
-    })
+    await fc.assert(fc.property(texts, scalar, fc.nat(), isSame), { numRuns: 25, examples })
   })
 
   const [x, y] = [key.subarray(1, 33), key.subarray(33)]

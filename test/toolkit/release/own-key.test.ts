@@ -31,7 +31,7 @@ test.each(
       [16, 3, ';'],
       [16, 4, '" "'],
     ],
-    ([, , gap]) => gap === ' ',
+    ([, , gap]) => gap === ' ' || gap === ';',
   ),
 )('a phrase is found among others: %i bytes, %i phrases, between them %j', (size, count, gap) => {
   const phrases = Array.from({ length: count }, (_, at) => phraseOf(at, size))
