@@ -6,7 +6,13 @@
 import { copyFile, mkdir, readdir, readFile, writeFile } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { type BuildOptions, type BuildResult, build, type Plugin, type ResolveResult } from 'esbuild'
+import {
+  type BuildOptions,
+  type BuildResult,
+  build,
+  type Plugin,
+  type ResolveResult,
+} from 'esbuild'
 import { allPackages, type Contents, readContents } from './contents.ts'
 import { SIDECAR_OPTIONS, withoutUnusedModules } from './https-sidecar.ts'
 import { asComment, NOTICES_FILE, noticesOf } from './notices.ts'
