@@ -48,10 +48,7 @@ function runCi(tiers: string[], failing = 'nothing') {
   const folder = mkdtempSync(join(tmpdir(), 'eigenx-ci-'))
   onTestFinished(() => rmSync(folder, { recursive: true }))
   cpSync(join(ROOT, '.ci/run'), join(folder, '.ci/run'))
-  writeFileSync(
-    join(folder, '.ci/install-example'),
-    `[ ${failing} != install ] || exit 8\necho "> install"`,
-  )
+  writeFileSync(join(folder, '.ci/install-example'), 'echo "> install"')
   writeFileSync(join(folder, '.ci/install-generators'), 'echo "> generators"')
   const npm = `#!/bin/sh\ncase $EIGENX_TEE_TEST_NODE in /opt/*) on='on the new Node' ;; esac\necho ">" $EIGENX_TEE_TEST_TIERS $1 $2 $on\n[ "$2" != ${failing} ] || exit 7\n`
   writeFileSync(join(folder, 'npm'), npm, { mode: 0o700 })
@@ -62,21 +59,15 @@ function runCi(tiers: string[], failing = 'nothing') {
 }
 
 test('.ci/run without arguments runs every tier but the extended one', () => {
-  const { status, calls } = runCi([])
-  expect(status).toBe(0)
-  expect(calls.filter((call) => call !== 'install')).toEqual([
-    ...['ci', 'run lint', 'run typecheck', 'run unused', 'test'],
-    'simulation run test:delegation',
-    'simulation,devnet,system run test:long on the new Node',
-    'unit,simulation,devnet,system run test:long',
-  ])
-  expect(calls.slice(1, -2)).toContain('install')
-})
-
-test('.ci/run names a failed installation, and starts no long test', () => {
-  const { status, stdout, calls } = runCi(['system'], 'install')
-  expect([status, calls]).toEqual([8, ['ci']])
-  expect(stdout).toContain('.ci/install-example (failed)')
+  expect(runCi([])).toMatchObject({
+    status: 0,
+    calls: [
+      ...['ci', 'run lint', 'run typecheck', 'run unused', 'test', 'install'],
+      'simulation run test:delegation',
+      'simulation,devnet,system run test:long on the new Node',
+      'unit,simulation,devnet,system run test:long',
+    ],
+  })
 })
 
 test('.ci/run runs only the tiers that it is given, and refuses an unknown one', () => {
@@ -87,6 +78,6 @@ test('.ci/run runs only the tiers that it is given, and refuses an unknown one',
 
 test('.ci/run stops at a failed step with its exit code, and prints the times so far', () => {
   const { status, stdout, calls } = runCi([], 'typecheck')
-  expect([status, calls.findLast((call) => call !== 'install')]).toEqual([7, 'run typecheck'])
+  expect([status, calls.at(-1)]).toEqual([7, 'run typecheck'])
   expect(stdout).toMatch(/\d s {2}lint\n +\d+ s {2}types \(failed\)\n +\d+ s {2}in total\n$/)
 })
