@@ -455,9 +455,13 @@ describe('with 2 of 3 providers', () => {
     for (const tamper of [old, greedy, old])
       proxies.push(await startRpcProxy(anvil.url, tamper, SECRET))
     opened.push(...proxies)
-    const { port } = openPort({ rpcUrls: proxies.map(({ url }) => url), quorum: 2 })
+    const rpcUrls = proxies.map(({ url }) => url)
+    // A replacement would raise the tip.
+    const { port } = openPort({ rpcUrls, quorum: 2, replaceAfterMs: NEVER_MS })
     await port.post(entryOf(1))
-    const block = await callNode(anvil.url, 'eth_getBlockByNumber', ['latest', true])
+    // Three proxies send the transaction to one node, so its latest block may be an empty one.
+    const [entry] = (await port.read(0n)).entries
+    const block = await callNode(anvil.url, 'eth_getBlockByHash', [entry?.block.hash, true])
     const [transaction] = (block as { transactions: PoolTransaction[] }).transactions
     expect(BigInt(transaction?.maxPriorityFeePerGas ?? 0)).toBe(GWEI)
   })
