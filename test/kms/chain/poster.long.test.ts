@@ -401,9 +401,9 @@ describe('with 2 of 3 providers', () => {
       await port.post(entryOf(1))
       const { entries } = await port.read(0n)
       expect(entries).toHaveLength(1)
-      const block = await callNode(anvil.url, 'eth_getBlockByNumber', ['latest', true])
+      const block = await callNode(anvil.url, 'eth_getBlockByHash', [entries[0]?.block.hash, true])
       const [transaction] = (block as { transactions: PoolTransaction[] }).transactions
-      expect(BigInt(transaction?.maxFeePerGas ?? 0)).toBeLessThan(100n * GWEI)
+      expect(BigInt(transaction?.maxFeePerGas ?? expect.unreachable())).toBeLessThan(100n * GWEI)
     },
   )
 
