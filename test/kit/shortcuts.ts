@@ -8,7 +8,6 @@ import { syncBuiltinESMExports } from 'node:module'
 import { promisify } from 'node:util'
 import { ed25519, ristretto255 } from '@noble/curves/ed25519.js'
 import { secp256k1 } from '@noble/curves/secp256k1.js'
-import { expect } from 'vitest'
 import '../../sdk/protocol/digest.ts'
 import '../../sdk/protocol/ristretto.ts'
 import * as signature from '../../toolkit/secrets/signature.ts'
@@ -30,16 +29,6 @@ syncBuiltinESMExports()
 
 // The two modules of sdk/protocol choose small tables, for a quick start. A worker signs thousands of times.
 for (const { Point } of [secp256k1, ristretto255, ed25519]) Point.BASE.precompute(8)
-
-// Vitest would compare byte by byte, through iterators. Every other result is left to Vitest.
-expect.addEqualityTesters([
-  (a: unknown, b: unknown) =>
-    (a instanceof Uint8Array &&
-      b instanceof Uint8Array &&
-      a.constructor === b.constructor &&
-      Buffer.compare(a, b) === 0) ||
-    undefined,
-])
 
 // age imports the same X25519 identity for each use, and OpenSSL's decoder takes a millisecond.
 const { subtle } = globalThis.crypto
