@@ -6,7 +6,6 @@ import { bytesToHex, concatBytes, fromUintBE, uintBE } from '../../../sdk/bytes.
 import * as bls from '../../../sdk/crypto/bls.ts'
 import { MCL } from '../../kit/mcl.ts'
 import { testProperty } from '../../kit/property.ts'
-import { countRuns } from '../../kit/variants.ts'
 import { findOffSubgroup, findOffSubgroupG2 } from './points.ts'
 import { hex, readVectors } from './vectors.ts'
 
@@ -152,15 +151,12 @@ describe('strict points', () => {
     },
   )
 
-  testProperty([scalar], { numRuns: countRuns(25) })(
-    'the codec of G1 agrees with the engine',
-    (k) => {
-      const engine = bls12_381.G1.Point.BASE.multiply(k)
-      const point = bls.parseG1(engine.toBytes())
-      expect(bls.serializeG1(point)).toEqual(engine.toBytes())
-      expect(bls.serializeG1(bls.negateG1(point))).toEqual(engine.negate().toBytes())
-    },
-  )
+  testProperty([scalar], { numRuns: 25 })('the codec of G1 agrees with the engine', (k) => {
+    const engine = bls12_381.G1.Point.BASE.multiply(k)
+    const point = bls.parseG1(engine.toBytes())
+    expect(bls.serializeG1(point)).toEqual(engine.toBytes())
+    expect(bls.serializeG1(bls.negateG1(point))).toEqual(engine.negate().toBytes())
+  })
 })
 
 describe('scalars and groups', () => {
@@ -222,7 +218,7 @@ describe('scalars and groups', () => {
     expect(bls.operatorX(upper)).toBe(bls.operatorX(operator))
   })
 
-  testProperty([scalar, scalar], { numRuns: countRuns(5) })('pairings are bilinear', (a, b) => {
+  testProperty([scalar, scalar], { numRuns: 5 })('pairings are bilinear', (a, b) => {
     const hash = bls.hashToG1('bilinear')
     const right = bls.multiplyG1(hash, (a * b) % bls.CURVE_ORDER)
     const pairs = (last: bls.G1Point) => [

@@ -11,7 +11,6 @@ import {
 import { decryptEcies, encryptEcies } from '../../../sdk/crypto/ecies.ts'
 import { memoize } from '../../kit/memoize.ts'
 import { testProperty } from '../../kit/property.ts'
-import { countRuns } from '../../kit/variants.ts'
 import nox from '../../vectors/nox/delegate.json' with { type: 'json' }
 import { shareAmong } from '../delegation-kit.ts'
 
@@ -58,7 +57,7 @@ describe('the secret of a ciphertext', () => {
     )
   })
 
-  testProperty([fc.uint8Array({ maxLength: 300 })], { numRuns: countRuns(10) })(
+  testProperty([fc.uint8Array({ maxLength: 300 })], { numRuns: 10 })(
     'opens what was encrypted to the shared key',
     (plaintext) => {
       const sealed = encryptEcies(publicKey, plaintext)

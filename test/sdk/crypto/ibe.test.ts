@@ -9,7 +9,6 @@ import {
   MAX_IBE_PLAINTEXT_BYTES,
 } from '../../../sdk/crypto/ibe.ts'
 import { testProperty } from '../../kit/property.ts'
-import { countRuns } from '../../kit/variants.ts'
 import { hex, readVectors } from './vectors.ts'
 
 const go = readVectors<Record<string, string>>('protocol/vectors_ibe.json')
@@ -51,7 +50,7 @@ describe('the envelope of the Go implementation', () => {
 })
 
 describe('sealing to an app', () => {
-  testProperty([fc.uint8Array({ maxLength: 300 })], { numRuns: countRuns(15) })(
+  testProperty([fc.uint8Array({ maxLength: 300 })], { numRuns: 15 })(
     'opens to the same bytes, 128 bytes longer while sealed',
     (plaintext) => {
       const ciphertext = seal(plaintext)
