@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process'
 import { createPrivateKey, createPublicKey } from 'node:crypto'
-import { once } from 'node:events'
+import { EventEmitter, once } from 'node:events'
 import { chmod, mkdtemp, rm, stat, writeFile } from 'node:fs/promises'
 import { type AddressInfo, connect, createServer } from 'node:net'
 import { tmpdir } from 'node:os'
@@ -13,17 +13,9 @@ import { bytesToHex } from '../../../sdk/bytes.ts'
 import { createClient } from '../../../sdk/client/client.ts'
 import { deriveMnemonic } from '../../../sdk/crypto/mnemonic.ts'
 import { requestBytes } from '../../../sdk/http/node-http.ts'
-import { startAttestationAgent } from '../../../toolkit/sim/aa.ts'
 import { pretendPeer } from '../../kit/peer-address.ts'
-import {
-  evidenceJson,
-  initdataToml,
-  listen,
-  makeCluster,
-  operatorHandler,
-  singleOperatorToml,
-} from '../kit.ts'
-import { startPodServers } from './pod.ts'
+import { initdataToml, makeCluster } from '../kit.ts'
+import { type OnOperatorRequest, startPodServers } from './pod.ts'
 
 const cluster = makeCluster(1)
 let folder: string
@@ -37,9 +29,9 @@ afterEach(async () => {
   await rm(folder, { recursive: true, force: true })
 })
 
-async function writePod(): Promise<string> {
+async function writePod(onRequest?: OnOperatorRequest): Promise<string> {
   const path = join(folder, 'initdata')
-  running.push(...(await startPodServers(cluster, path)))
+  running.push(...(await startPodServers(cluster, path, onRequest)))
   return path
 }
 
@@ -188,27 +180,22 @@ describe('a running helper', () => {
   })
 
   test('opens its socket before it has the key, and then serves the waiting requests', async () => {
-    const helper = await serve({})
+    const gate = new EventEmitter()
+    const opened = once(gate, 'open')
+    const initdata = await writePod((grant) => void opened.then(grant))
+    const helper = await serve({ initdata })
+    const client = createClient({ endpoint: helper.socketPath, retry: false })
+    const waiting = client.info()
+    expect(await client.isReachable()).toBe(true)
     expect(helper.state().status).toBe('starting')
     expect(helper.lines[0]).toContain('"listening"')
-    const client = createClient({ endpoint: helper.socketPath })
-    expect(await client.isReachable()).toBe(true)
-    expect((await client.info()).quorum).toHaveLength(1)
+    gate.emit('open')
+    expect((await waiting).quorum).toHaveLength(1)
   })
 
   test('waits through an outage, unless the client’s timeout is shorter', async () => {
     let isUp = false
-    const agent = await startAttestationAgent({ getEvidence: evidenceJson })
-    const grant = operatorHandler(cluster, cluster.addresses[0] ?? '0x')
-    const operator = await listen((request, response) =>
-      isUp ? grant(request, response) : response.destroy(),
-    )
-    running.push(agent, operator)
-    const initdata = join(folder, 'initdata')
-    await writeFile(
-      initdata,
-      initdataToml(singleOperatorToml({ kmsUrl: operator.url, aaUrl: agent.url, cluster })),
-    )
+    const initdata = await writePod((grant, response) => (isUp ? grant() : response.destroy()))
     const { socketPath: endpoint } = await serve({ initdata })
     const waiting = createClient({ endpoint }).getMnemonic()
     for (const options of [{ retry: false }, { timeoutMs: 2000 }])
