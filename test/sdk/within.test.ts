@@ -5,14 +5,16 @@ const patience = (afterMs: number) =>
   ({ afterMs, what: 'the answer', message: 'no answer yet', stage: 'request' }) as const
 
 it('rejects slow work with TIMEOUT, and ignores its later rejection', async () => {
+  let fail = () => {}
   const work = new Promise((_, reject) => {
-    setTimeout(() => reject(new Error('late')), 30)
+    fail = () => reject(new Error('late'))
   })
   await expect(within(work, patience(5))).rejects.toMatchObject({
     code: 'TIMEOUT',
     details: { what: 'the answer', afterMs: 5 },
   })
-  await new Promise((resolve) => setTimeout(resolve, 40))
+  fail()
+  await new Promise((resolve) => setImmediate(resolve))
 })
 
 it('passes results and failures through', async () => {

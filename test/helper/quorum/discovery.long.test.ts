@@ -69,7 +69,8 @@ describe('with bootstrap servers', () => {
       return requestBytes({ ...request, onSocket: (socket) => sockets.add(socket) })
     }
     network.tamper = async (path, honest) => {
-      if (network.url + path === `${servers[0]}/v2/view`) await vi.waitUntil(() => views.size === 3)
+      if (network.url + path === `${servers[0]}/v2/view`)
+        await vi.waitUntil(() => views.size === 3, 30_000)
       return honest
     }
     const toml = network.toml(servers)

@@ -325,14 +325,15 @@ describe('a later round', () => {
   test('reuses valid partial keys, and presents queue tickets when they are due', async () => {
     const cluster = makeCluster(4)
     const memory = createQuorumCache()
+    let told = Number.NaN
     const busy: RequestListener = (_, response) => {
+      told = performance.now()
       response.writeHead(503, { 'retry-after': '1', 'eigenx-ticket': '7.abc' }).end()
     }
     await refusalsOf(ask(cluster, { handlers: [honest(cluster, 0), busy, refuse, refuse], memory }))
-    const told = performance.now()
     const back: unknown[] = []
     const later: RequestListener = (request, response) => {
-      back.push(request.headers['eigenx-ticket'], performance.now() - told > 500)
+      back.push(request.headers['eigenx-ticket'], performance.now() - told > 900)
       honest(cluster, 1)(request, response)
     }
     const answer = await ask(cluster, {

@@ -73,6 +73,19 @@ async function openStalled(steps: number, config: Partial<PosterConfig> = {}) {
   return { ...openPort({ rpcUrls: [proxy.url], ...timing, ...config }), proxy }
 }
 
+/** Like `openStalled`, but the test advances the clock, once the poster waits for a receipt. */
+async function openWithManualClock(config: Partial<PosterConfig>) {
+  let nowMs = 0
+  const { port, proxy } = await openStalled(10_000, { now: () => nowMs, pollMs: 20, ...config })
+  const advanceClock = async (ms: number) => {
+    await expect
+      .poll(() => proxy.calls.map(({ method }) => method))
+      .toContain('eth_getTransactionReceipt')
+    nowMs += ms
+  }
+  return { port, advanceClock }
+}
+
 const hashOf = (byte: number): Hash32 => `0x${byte.toString(16).padStart(2, '0').repeat(32)}`
 const entryOf = (epoch: number, length = 100) => ({
   epoch,
@@ -167,12 +180,12 @@ describe('a transfer through a provider', () => {
 
 describe('a transaction that is not mined', () => {
   it('is replaced under its nonce with a higher fee, and counts once', async () => {
-    await callNode(anvil.url, 'evm_setAutomine', [false])
-    const { port } = openPort()
+    const { port, advanceClock } = await openWithManualClock({ replaceAfterMs: 150 })
     const nonce = await nonceOf(7)
     const posted = port.post(entryOf(1))
     await expect.poll(async () => (await pooled(7)).length).toBe(1)
     const [first] = await pooled(7)
+    await advanceClock(150)
     await expect.poll(async () => (await pooled(7))[0]?.hash).not.toBe(first?.hash)
     const pool = await pooled(7)
     expect(pool).toHaveLength(1)
@@ -184,13 +197,16 @@ describe('a transaction that is not mined', () => {
   })
 
   it('is rebroadcast unchanged after its node dropped it', async () => {
-    await callNode(anvil.url, 'evm_setAutomine', [false])
-    const { port } = openPort({ replaceAfterMs: 60_000, resendAfterMs: 1500 })
+    const { port, advanceClock } = await openWithManualClock({
+      replaceAfterMs: 60_000,
+      resendAfterMs: 1500,
+    })
     const posted = port.post(entryOf(1))
     await expect.poll(async () => (await pooled(7)).length).toBe(1)
     const [first] = await pooled(7)
     await callNode(anvil.url, 'anvil_dropAllTransactions', [])
     expect(await pooled(7)).toEqual([])
+    await advanceClock(1500)
     await expect.poll(async () => (await pooled(7))[0]?.hash).toBe(first?.hash)
     await mineBlocks(anvil.url, 1)
     await posted

@@ -14,6 +14,7 @@ import { concatBytes, toHex, utf8ToBytes } from '../../../sdk/bytes.ts'
 import { createKeyPair } from '../../../sdk/node/key-pair.ts'
 import { selfSign } from '../../../sdk/node/self-signed.ts'
 import { isSignedBy } from '../../../sdk/protocol/digest.ts'
+import { NEVER_MS } from '../../kit/frozen-timers.ts'
 import { type FakeWeb3Signer, signAsWeb3Signer, startWeb3Signer } from '../../kit/web3signer.ts'
 import { operatorToml } from '../world.ts'
 
@@ -115,7 +116,8 @@ describe('a faulty Web3Signer', () => {
     ['hangs', () => undefined, /in time/],
   ])('signing fails if the Web3Signer %s', async (_name, misbehaviour, reason) => {
     const publicKey = secp256k1.getPublicKey(key, false).subarray(1)
-    const signer = createWeb3Signer({ url: service.url, publicKey, timeoutMs: 1000 })
+    const timeoutMs = reason.test('in time') ? 1000 : NEVER_MS
+    const signer = createWeb3Signer({ url: service.url, publicKey, timeoutMs })
     service.misbehave(misbehaviour)
     try {
       const refusal = { code: 'SIGNER_FAILED', message: expect.stringMatching(reason) }

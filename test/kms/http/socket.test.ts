@@ -205,7 +205,8 @@ describe('the socket of an operator', () => {
     const answer = await closed
     clearInterval(timer)
     expect(answer).toMatch(/^HTTP\/1\.1 408 /)
-    expect(await healthy(listener)).toBe(200)
+    // On a busy machine, the tight limit can also cut off this request.
+    await expect.poll(() => healthy(listener)).toBe(200)
   })
 
   it('cuts off a sender that trickles its body', async () => {
@@ -215,7 +216,7 @@ describe('the socket of an operator', () => {
     const timer = setInterval(() => socket.write(' '), 50)
     await closed
     clearInterval(timer)
-    expect(await healthy(listener)).toBe(200)
+    await expect.poll(() => healthy(listener)).toBe(200)
   })
 
   it('serves others while slow senders hold their connections', async () => {

@@ -312,7 +312,7 @@ const FAULTS: Fault[] = [
       await vi.waitFor(async () => {
         await rm(own.path('backups'), { recursive: true, force: true })
         await writeFile(own.path('backups'), '')
-      })
+      }, WITHIN_A_MINUTE)
       return putBack
     },
     named: /automatic backups FAIL with E[A-Z]+/,

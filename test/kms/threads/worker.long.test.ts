@@ -67,12 +67,15 @@ it('worker threads grant and refuse as the main thread does, into one audit log'
   while (!hasBegun()) await askOften()
   expect(await askAll()).toEqual(alone)
   expect(await askOften()).toEqual(Array(16).fill(alone[0]))
-  const records = operator
-    .program()
-    .lines()
-    .flatMap((line) => readLogLine(line) ?? [])
+  const records = () =>
+    operator
+      .program()
+      .lines()
+      .flatMap((line) => readLogLine(line) ?? [])
+  await expect
+    .poll(() => records().filter(({ verdict }) => verdict === 'granted').length)
+    .toBeGreaterThanOrEqual(34)
   const log = createAuditVerifier(lowerHex(operator.address))
-  for (const record of records) log.add(record)
+  for (const record of records()) log.add(record)
   expect(log.end(new Map())).toMatchObject({ problems: [] })
-  expect(records.filter(({ verdict }) => verdict === 'granted').length).toBeGreaterThanOrEqual(34)
 })

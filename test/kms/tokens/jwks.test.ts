@@ -8,6 +8,7 @@ import {
   type JwksSourceOptions,
 } from '../../../kms/tokens/jwks.ts'
 import { isEigenxError } from '../../../sdk/errors.ts'
+import { NEVER_MS } from '../../kit/frozen-timers.ts'
 import { type KeyServer, serveText, startKeyServer } from '../../kit/key-server.ts'
 import { type IssuerKey, makeIssuerKey, makeJwks } from '../../kit/token-issuer.ts'
 
@@ -16,6 +17,7 @@ let second: IssuerKey
 let server: KeyServer
 let polls: string[]
 let nowMs: number
+let timeoutMs: number
 const open: JwksSource[] = []
 
 beforeAll(() => {
@@ -26,6 +28,7 @@ beforeEach(async () => {
   server = await startKeyServer()
   polls = []
   nowMs = 1_000_000
+  timeoutMs = NEVER_MS
 })
 afterEach(async () => {
   for (const source of open.splice(0)) await source.stop()
@@ -38,7 +41,9 @@ function makeSource(changes: Partial<JwksSourceOptions> = {}): JwksSource {
     location: { url: server.url },
     refreshMs: 3_600_000,
     maxAgeMs: 86_400_000,
-    timeoutMs: 2000,
+    get timeoutMs() {
+      return timeoutMs
+    },
     now: () => nowMs,
     onPoll: (result) => polls.push(result),
     ...changes,
@@ -106,14 +111,16 @@ describe('the keys of a token issuer', () => {
   })
 
   it('are unchanged by an oversized response, with or without Content-Length', async () => {
-    const source = makeSource({ timeoutMs: 1000 })
+    const source = makeSource()
     server.respondWith(serveText(makeJwks(first)))
     await source.refresh()
     server.respondWith((_request, response) => {
       response.writeHead(200, { 'content-length': '1000000000' })
       response.write('{')
     })
+    timeoutMs = 1000
     await source.refresh()
+    timeoutMs = NEVER_MS
     let sent = 0
     server.respondWith((_request, response) => {
       const chunk = Buffer.alloc(65_536, 32)
@@ -135,9 +142,10 @@ describe('the keys of a token issuer', () => {
   })
 
   it('are unchanged when the issuer hangs before or during its response', async () => {
-    const source = makeSource({ timeoutMs: 200 })
+    const source = makeSource()
     server.respondWith(serveText(makeJwks(first)))
     await source.refresh()
+    timeoutMs = 200
     server.respondWith(() => undefined)
     await source.refresh()
     server.respondWith((_request, response) => void response.writeHead(200).write('{"keys":'))
@@ -213,7 +221,7 @@ describe('the keys of a token issuer', () => {
 
   it('abort their poll when the operator stops', async () => {
     server.respondWith(() => undefined)
-    const source = makeSource({ timeoutMs: 60_000 })
+    const source = makeSource()
     source.start()
     while (server.count() === 0) await new Promise((resolve) => setTimeout(resolve, 5))
     await source.stop()

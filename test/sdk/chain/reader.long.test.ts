@@ -1,3 +1,4 @@
+import { EventEmitter, once } from 'node:events'
 import { inspect } from 'node:util'
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest'
 import type { ProviderAlarm } from '../../../sdk/chain/quorum.ts'
@@ -15,7 +16,8 @@ import { freezeTimers } from '../../kit/frozen-timers.ts'
 import { type RpcProxy, startRpcProxy, type Tamper } from '../../kit/rpc-proxy.ts'
 
 const SECRET = 'key-never-to-be-seen-8213'
-const TIMEOUT_MS = 1000
+/** The first request waits this long for a hanging provider, and the honest ones must respond within it. */
+const TIMEOUT_MS = 4000
 let anvil: Anvil
 let devnet: Devnet
 let app: Address
@@ -230,8 +232,15 @@ describe('2 of 3 providers', () => {
   })
 
   it('return the newest block at once while one leaves other requests hanging', async () => {
-    const half: Tamper = ({ method }) => (method === 'eth_call' ? 'hang' : undefined)
-    const { reader, proxies } = await setUp([honest, honest, half], 2)
+    const provider = new EventEmitter()
+    const isFull = once(provider, 'full')
+    let hangingCalls = 0
+    const half: Tamper = ({ method }) => {
+      if (method !== 'eth_call') return undefined
+      if (++hangingCalls === 16) provider.emit('full')
+      return 'hang'
+    }
+    const { reader } = await setUp([honest, honest, half], 2)
     const block = await reader.latestBlock()
     const questions = Array.from({ length: 40 }, (_, i): Address => {
       const place = i.toString(16).padStart(2, '0')
@@ -239,9 +248,8 @@ describe('2 of 3 providers', () => {
     })
     freezeTimers()
     await Promise.all(questions.map((to) => reader.call({ to, data: '0x', block })))
+    await isFull
     expect(await reader.latestBlock()).toEqual(block)
-    const asked = proxies[2]?.calls.filter(({ method }) => method === 'eth_call')
-    expect(asked?.length).toBeGreaterThanOrEqual(16)
   })
 
   it('agree at the tip although one is ahead', async () => {

@@ -12,6 +12,7 @@ import {
   type EigenxError,
   type Transport,
 } from '../../../sdk/index.ts'
+import { NEVER_MS } from '../../kit/frozen-timers.ts'
 import { testProperty } from '../../kit/property.ts'
 
 /** The value, or the code of the refusal; anything else fails the property. */
@@ -94,7 +95,7 @@ describe('one HTTP exchange', () => {
     const address = server.address()
     return `http://127.0.0.1:${typeof address === 'object' && address !== null ? address.port : 0}`
   }
-  const limits = { timeoutMs: 3000, maxBytes: 1000, peer: 'echo' }
+  const limits = { timeoutMs: NEVER_MS, maxBytes: 1000, peer: 'echo' }
 
   test('carries method, path, query, headers and body', async () => {
     const url = `${await echo()}/a?b=%20c`
