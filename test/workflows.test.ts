@@ -48,7 +48,10 @@ function runCi(tiers: string[], failing = 'nothing') {
   const folder = mkdtempSync(join(tmpdir(), 'eigenx-ci-'))
   onTestFinished(() => rmSync(folder, { recursive: true }))
   cpSync(join(ROOT, '.ci/run'), join(folder, '.ci/run'))
-  writeFileSync(join(folder, '.ci/install-example'), 'echo "> install"')
+  writeFileSync(
+    join(folder, '.ci/install-example'),
+    `[ ${failing} != install ] || exit 8\necho "> install"`,
+  )
   writeFileSync(join(folder, '.ci/install-generators'), 'echo "> generators"')
   const npm = `#!/bin/sh\ncase $EIGENX_TEE_TEST_NODE in /opt/*) on='on the new Node' ;; esac\necho ">" $EIGENX_TEE_TEST_TIERS $1 $2 $on\n[ "$2" != ${failing} ] || exit 7\n`
   writeFileSync(join(folder, 'npm'), npm, { mode: 0o700 })
@@ -68,6 +71,12 @@ test('.ci/run without arguments runs every tier but the extended one', () => {
       'unit,simulation,devnet,system run test:long',
     ],
   })
+})
+
+test('.ci/run names a failed installation, and starts no long test', () => {
+  const { status, stdout, calls } = runCi(['system'], 'install')
+  expect([status, calls]).toEqual([8, ['ci']])
+  expect(stdout).toContain('.ci/install-example (failed)')
 })
 
 test('.ci/run runs only the tiers that it is given, and refuses an unknown one', () => {

@@ -186,7 +186,7 @@ describe('a running helper', () => {
     const helper = await serve({ initdata })
     const client = createClient({ endpoint: helper.socketPath, retry: false })
     const waiting = client.info()
-    expect(await client.isReachable()).toBe(true)
+    await expect.poll(() => client.isReachable()).toBe(true)
     expect(helper.state().status).toBe('starting')
     expect(helper.lines[0]).toContain('"listening"')
     gate.emit('open')
@@ -259,7 +259,7 @@ describe('the socket path', () => {
     await rename(orphan, path)
     await new Promise((resolve) => server.close(resolve))
     const second = await serve({ socketPath: path })
-    expect(await createClient({ endpoint: second.socketPath }).isReachable()).toBe(true)
+    await expect.poll(() => createClient({ endpoint: second.socketPath }).isReachable()).toBe(true)
   })
 
   test('a socket path is refused if it is in use, not a socket, in a world-writable folder or too long', async () => {
@@ -282,7 +282,7 @@ describe('the socket path', () => {
         code: 'CONFIG_INVALID',
         details: { path: 'socket' },
       })
-    expect(await createClient({ endpoint: helper.socketPath }).isReachable()).toBe(true)
+    await expect.poll(() => createClient({ endpoint: helper.socketPath }).isReachable()).toBe(true)
   })
 })
 

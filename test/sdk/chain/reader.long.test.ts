@@ -240,7 +240,10 @@ describe('2 of 3 providers', () => {
       if (++hangingCalls === 16) provider.emit('full')
       return 'hang'
     }
-    const { reader } = await setUp([honest, honest, half], 2)
+    // With one stale provider, the newest block needs the third provider's response.
+    const old = await callNode(anvil.url, 'eth_getBlockByNumber', ['0x1', false])
+    const stale: Tamper = ({ params }) => (params[0] === 'latest' ? { result: old } : undefined)
+    const { reader } = await setUp([stale, honest, half], 2)
     const block = await reader.latestBlock()
     const questions = Array.from({ length: 40 }, (_, i): Address => {
       const place = i.toString(16).padStart(2, '0')
