@@ -205,8 +205,7 @@ describe('the socket of an operator', () => {
     const answer = await closed
     clearInterval(timer)
     expect(answer).toMatch(/^HTTP\/1\.1 408 /)
-    // On a busy machine, the tight limit can also cut off this request.
-    await expect.poll(() => healthy(listener)).toBe(200)
+    expect(await healthy(listener)).toBe(200)
   })
 
   it('cuts off a sender that trickles its body', async () => {
@@ -216,7 +215,7 @@ describe('the socket of an operator', () => {
     const timer = setInterval(() => socket.write(' '), 50)
     await closed
     clearInterval(timer)
-    await expect.poll(() => healthy(listener)).toBe(200)
+    expect(await healthy(listener)).toBe(200)
   })
 
   it('serves others while slow senders hold their connections', async () => {
