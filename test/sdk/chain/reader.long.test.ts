@@ -45,6 +45,12 @@ const statusOf =
       ? { result: `0x${code.toString(16).padStart(64, '0')}` }
       : { result }
 
+/** A provider that returns block 1 for this tag. */
+async function staleAt(tag: string): Promise<Tamper> {
+  const old = await callNode(anvil.url, 'eth_getBlockByNumber', ['0x1', false])
+  return ({ params }) => (params[0] === tag ? { result: old } : undefined)
+}
+
 type Setup = { reader: ChainReader; proxies: RpcProxy[]; alarms: ProviderAlarm[] }
 
 async function setUp(
@@ -162,11 +168,7 @@ describe('2 of 3 providers', () => {
   })
 
   it('use the newest block that two have, and ignore one stale view', async () => {
-    const old = await callNode(anvil.url, 'eth_getBlockByNumber', ['0x1', false])
-    const stale: Tamper = (call, result) => ({
-      result:
-        call.method === 'eth_getBlockByNumber' && call.params[0] === 'finalized' ? old : result,
-    })
+    const stale = await staleAt('finalized')
     const { reader } = await setUp([stale, honest, honest], 2)
     const now = await createReaderOf(anvil.url).pinnedBlock()
     expect(await reader.pinnedBlock()).toEqual(now)
@@ -206,8 +208,7 @@ describe('2 of 3 providers', () => {
   })
 
   it('wait again for one that has recovered, so that a stale one cannot choose the head', async () => {
-    const old = await callNode(anvil.url, 'eth_getBlockByNumber', ['0x1', false])
-    const stale: Tamper = ({ params }) => (params[0] === 'latest' ? { result: old } : undefined)
+    const stale = await staleAt('latest')
     let isDown = true
     const flaky: Tamper = () => (isDown ? { raw: '', status: 502 } : { delayMs: 50 })
     const { reader } = await setUp([stale, honest, flaky], 2)
@@ -241,10 +242,10 @@ describe('2 of 3 providers', () => {
       return 'hang'
     }
     // With one stale provider, the newest block needs the third provider's response.
-    const old = await callNode(anvil.url, 'eth_getBlockByNumber', ['0x1', false])
-    const stale: Tamper = ({ params }) => (params[0] === 'latest' ? { result: old } : undefined)
+    const stale = await staleAt('latest')
     const { reader } = await setUp([stale, honest, half], 2)
     const block = await reader.latestBlock()
+    expect(block.number).toBeGreaterThan(1n)
     const questions = Array.from({ length: 40 }, (_, i): Address => {
       const place = i.toString(16).padStart(2, '0')
       return `0x${'c0'.repeat(19)}${place}`
