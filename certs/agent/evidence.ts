@@ -10,7 +10,7 @@
 import { existsSync } from 'node:fs'
 import { utf8ToBytes } from '../../sdk/bytes.ts'
 import { EigenxError, isEigenxError } from '../../sdk/errors.ts'
-import { parseSnpReport } from '../amd/report.ts'
+import { parseOwnSnpReport } from '../amd/report.ts'
 import { encodeWireSnpEvidence } from '../amd/wire.ts'
 import { parseTpmQuote } from '../azure/tpm-quote.ts'
 import { INITDATA_PCR } from '../binding/anchor.ts'
@@ -64,7 +64,7 @@ export function parseAgentEvidence(text: string): Evidence {
  */
 export function readSignedFields(evidence: Evidence): SignedFields {
   if (evidence.tee === 'snp') {
-    const { reportData, hostData } = parseSnpReport(evidence.report)
+    const { reportData, hostData } = parseOwnSnpReport(evidence.report)
     return { reportData, anchor: { field: ANCHORS.snp, value: hostData } }
   }
   if (evidence.tee === 'tdx') {
@@ -73,7 +73,7 @@ export function readSignedFields(evidence: Evidence): SignedFields {
   }
   if (isCloudEvidence(evidence)) {
     const value = formatOf(evidence.tee).readPcrs(evidence)[INITDATA_PCR] ?? new Uint8Array()
-    const { reportData } = parseSnpReport(evidence.report)
+    const { reportData } = parseOwnSnpReport(evidence.report)
     return { reportData, anchor: { field: ANCHORS[evidence.tee], value } }
   }
   const { message, pcrs } = evidence.quote

@@ -15,7 +15,7 @@ import { errorCode } from '../../sdk/error-code.ts'
 import { EigenxError, isEigenxError } from '../../sdk/errors.ts'
 import { within } from '../../sdk/within.ts'
 import { parseSnpCertTable } from '../amd/cert-table.ts'
-import { parseSnpReport } from '../amd/report.ts'
+import { parseOwnSnpReport } from '../amd/report.ts'
 import { type Evidence, notInTee, protocolError, readSignedFields } from './evidence.ts'
 import type { EvidenceSource } from './rest.ts'
 import type { TsmEntry, TsmReports } from './tsm-folder.ts'
@@ -163,7 +163,7 @@ function parseEvidence(provider: string, outblob: Uint8Array, auxblob: Uint8Arra
 }
 
 function parseSnp(report: Uint8Array, auxblob: Uint8Array): Evidence {
-  const { signingKey } = parseSnpReport(report)
+  const { signingKey } = parseOwnSnpReport(report)
   const { vcek, vlek } = parseSnpCertTable(auxblob)
   const leaf = signingKey === 'VLEK' ? vlek : vcek
   // Most hosts pass no certificates. Operators can look up a VCEK, but not a VLEK.

@@ -135,18 +135,22 @@ export function parseAaSnpEvidence(text: string): SnpEvidence {
   if (isOld === (body.current !== undefined))
     throw malformed(`${REPORT}.current`, 'the report is of no known form')
   const [version, family, model] = [body.version, body.cpuid_fam_id, body.cpuid_mod_id]
-  if (!isOld)
+  const report = new Uint8Array(REPORT_SIZE)
+  const layout = isOld ? OLD_LAYOUT : layoutOf(version, family)
+  try {
+    // A later version with the known fields passes, so that the helper can forward it.
+    writeStruct(body, layout, REPORT, report)
+  } catch (error) {
     refuseUnsupported(smallInteger(version), {
       family: smallInteger(family),
       model: smallInteger(model),
     })
-  const report = new Uint8Array(REPORT_SIZE)
-  const layout = isOld ? OLD_LAYOUT : layoutOf(version, family)
-  writeStruct(body, layout, REPORT, report)
+    throw error
+  }
   return { report, certificates: readCertificates(evidence.cert_chain) }
 }
 
-/** 0 for an invalid value, which `writeStruct` then rejects with the field's name. */
+/** 0 for an invalid value, which `writeStruct` rejects with the field's name. */
 const smallInteger = (value: unknown): number =>
   typeof value === 'bigint' && value >> 32n === 0n ? Number(value) : 0
 

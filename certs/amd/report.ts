@@ -35,12 +35,29 @@ export type SnpReport = SnpFacts & {
 }
 
 /**
+ * What a guest reads of its own report: three fields that no version has moved. Any version and any
+ * reserved byte pass, so that new firmware needs newer operators, but no new measured guest.
+ * Verifiers must use `parseSnpReport`.
+ * @throws EVIDENCE_MALFORMED
+ */
+export function parseOwnSnpReport(
+  bytes: Uint8Array,
+): Pick<SnpReport, 'signingKey' | 'reportData' | 'hostData'> {
+  if (bytes.length !== REPORT_SIZE)
+    throw malformed('length', `an SNP report has ${REPORT_SIZE} bytes, not ${bytes.length}`)
+  return {
+    signingKey: readSigningKey(((bytes[0x048] ?? 0) >>> 2) & 7),
+    reportData: bytes.slice(0x050, 0x090),
+    hostData: bytes.slice(0x0c0, 0x0e0),
+  }
+}
+
+/**
  * @param bytes - Exactly one report: trailing bytes would not be covered by the signature.
  * @throws EVIDENCE_MALFORMED naming the first invalid field and its offset.
  */
 export function parseSnpReport(bytes: Uint8Array): SnpReport {
-  if (bytes.length !== REPORT_SIZE)
-    throw malformed('length', `an SNP report has ${REPORT_SIZE} bytes, not ${bytes.length}`)
+  const { signingKey, reportData, hostData } = parseOwnSnpReport(bytes)
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
   const u32 = (at: number) => view.getUint32(at, true)
   const u64 = (at: number) => view.getBigUint64(at, true)
@@ -73,10 +90,10 @@ export function parseSnpReport(bytes: Uint8Array): SnpReport {
     platformInfo: u64(0x040),
     authorKeyEnabled: (keyInfo & 1) !== 0,
     maskChipKey: (keyInfo & 2) !== 0,
-    signingKey: readSigningKey((keyInfo >>> 2) & 7),
-    reportData: field(0x050, 64),
+    signingKey,
+    reportData,
     measurement: field(0x090, 48),
-    hostData: field(0x0c0, 32),
+    hostData,
     idKeyDigest: field(0x0e0, 48),
     authorKeyDigest: field(0x110, 48),
     reportId: field(0x140, 32),

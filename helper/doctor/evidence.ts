@@ -34,6 +34,7 @@ import {
 } from '../../certs/verify.ts'
 import type { Initdata } from '../../policy/types.ts'
 import { bytesToHex, isZero } from '../../sdk/bytes.ts'
+import { isEigenxError } from '../../sdk/errors.ts'
 import { GUEST_LISTS, PLATFORMS, usesCloudTpm } from '../../sdk/wire/platforms.ts'
 import { type DoctorFinding, examine, failureOf } from './finding.ts'
 
@@ -60,7 +61,7 @@ export function diagnoseEvidence(
       claims = readClaimsWithoutVcek(evidence, unverified, anchors, nowSeconds)
     } else claims = verifyInPod(evidence, anchors, nowSeconds)
   } catch (error) {
-    return [failureOf('evidence', error)]
+    return [describeRefusal(error)]
   }
   return [
     ...('hardware' in claims ? describeVm(claims, missing) : describeGuest(claims, missing)),
@@ -73,6 +74,21 @@ export function diagnoseEvidence(
       return describeBinding(platformOfClaims(claims), binding !== 'report_data')
     }),
   ]
+}
+
+/** The verifier's words for a later version, and for a reserved field that is in use. */
+const NEWER_REPORT = /^SNP report( version|: bad reserved|: reserved)/
+
+/** The helper forwards a newer report, and the operators may be newer than this guest. */
+function describeRefusal(error: unknown): DoctorFinding {
+  if (!isEigenxError(error, 'EVIDENCE_MALFORMED') || !NEWER_REPORT.test(error.shortMessage))
+    return failureOf('evidence', error)
+  return {
+    subject: 'evidence',
+    state: 'warn',
+    text: `not verified in the pod: ${error.shortMessage}`,
+    hint: 'The helper forwards this report. The pod gets its key only from operators whose version supports the host’s firmware.',
+  }
 }
 
 const APPRAISED = {

@@ -34,6 +34,11 @@ describe('SEV-SNP', async () => {
     )
   })
 
+  test('a later version with the known fields is rebuilt from an agent’s JSON', () => {
+    const later = json.replace('"version":6', '"version":7')
+    expect(parseAaSnpEvidence(later).report).toEqual(withBytes(0, 7))
+  })
+
   test.each([0x50, 0x5f, 0xc0, 0xcf])('Venice model %i is named', (model) => {
     expect(() => parseSnpReport(withBytes(0x188, 0x1a, model).fill(1, 0x220, 0x22e))).toThrow(
       'AMD Venice',

@@ -37,7 +37,8 @@ const RUN_POD = 'cd /run/eigenx-podvm; LD_LIBRARY_PATH=lib ./node /run/test/pod.
 
 export function describeCloud(cloud: Cloud): void {
   describe.skipIf(lacksParts)(`a podVM for ${cloud}`, { timeout: PODVM_MS }, () => {
-    const { bank } = CLOUDS[cloud]
+    const { bank, hasParavisor } = CLOUDS[cloud]
+    const firmware = { isNewer: true }
     const cleanup = createCleanup()
     let team: Awaited<ReturnType<typeof followGuide>>
     let guest: RunningPodVm
@@ -50,7 +51,7 @@ export function describeCloud(cloud: Cloud): void {
       const ports = [chain, ...operators].map(({ url }) => Number(new URL(url).port))
       const forwards = new Map([
         ...ports.map((port) => [port, `TCP:127.0.0.1:${port}`] as const),
-        ...(await startSigner(vendor, folder, cleanup)),
+        ...(await startSigner(vendor, folder, cleanup, firmware)),
       ])
       const disk = join(team.project, 'guest/podvm.raw')
       const userData = await userDataOf(team.initdata, team.project)
@@ -81,6 +82,26 @@ eigenx-tee network update --measurements guest/measurements.toml`)
       ])
     })
 
+    // Below a paravisor, the helper does not read the report.
+    test.skipIf(hasParavisor)(
+      'forwards a later SNP report, which the operators refuse by name',
+      async () => {
+        const refusal = {
+          code: 'EVIDENCE_MALFORMED',
+          message: expect.stringContaining('SNP report version 7 is newer than this verifier'),
+        }
+        await expect
+          .poll(async () => JSON.parse(await guest.agent('/run/test/bin/get-mnemonic')), {
+            timeout: PODVM_MS / 2,
+            interval: 3000,
+          })
+          .toMatchObject({
+            code: 'QUORUM_NOT_REACHED',
+            details: { refusals: expect.arrayContaining([expect.objectContaining(refusal)]) },
+          })
+      },
+    )
+
     test('lets no marker take effect', async () => {
       expect(await findEffects(guest)).toEqual([])
     })
@@ -93,6 +114,7 @@ nsenter --net=/run/netns/podns sh -ec 'ip address add 192.0.2.1/32 dev lo; iptab
     })
 
     test('gives its pod the sealed variable and the mnemonic, and only the team reads its log', async () => {
+      firmware.isNewer = false
       await guest.agent(`tries=60
 until /run/test/bin/get-mnemonic | grep -q '"mnemonic"'; do
   [ $((tries -= 1)) -gt 0 ] || { journalctl -u eigenx-helper -u attestation-agent -o cat | tail -30; exit 1; }

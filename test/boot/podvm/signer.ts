@@ -16,11 +16,15 @@ import {
 } from '../../kit/ttrpc-agent.ts'
 import { PORT } from './stand-ins.ts'
 
-/** @returns The guest's forwards. */
+/**
+ * @param firmware - While `isNewer`, the kernel's reports have version 7 and use a reserved field.
+ * @returns The guest's forwards.
+ */
 export async function startSigner(
   vendor: Vendor,
   folder: string,
   cleanup: Cleanup,
+  firmware = { isNewer: false },
 ): Promise<[number, string][]> {
   let launch: Launch = { digest: new Uint8Array(), debug: false, pcrs: [] }
   const tpmPath = join(folder, 'cloud-tpm')
@@ -38,9 +42,10 @@ export async function startSigner(
   const reportPath = join(folder, 'report')
   const processor = createServer((socket) => {
     const lines = createInterface({ input: socket }).on('error', () => undefined)
-    lines.once('line', (hex) =>
-      socket.end(encodeBlobs(vendor.attest(launch, Buffer.from(hex, 'hex')))),
-    )
+    lines.once('line', (hex) => {
+      const blobs = encodeBlobs(vendor.attest(launch, Buffer.from(hex, 'hex')))
+      socket.end(firmware.isNewer ? blobs.with(0x000, 7).with(0x290, 1) : blobs)
+    })
   }).listen(reportPath)
   cleanup.add(async () => void processor.close())
 

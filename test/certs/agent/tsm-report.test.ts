@@ -9,6 +9,9 @@ import { readSignedFields } from '../../../certs/agent/evidence.ts'
 import { createTsmFolder, type TsmReports } from '../../../certs/agent/tsm-folder.ts'
 import { createTsmSource } from '../../../certs/agent/tsm-report.ts'
 import { verifySnp } from '../../../certs/amd/verify.ts'
+import { diagnoseEvidence } from '../../../helper/doctor/evidence.ts'
+import { anchoredEvidence } from '../../../helper/identity/anchored.ts'
+import type { Initdata } from '../../../policy/types.ts'
 import { equalBytes, parseUtf8, utf8ToBytes } from '../../../sdk/bytes.ts'
 import { encodeCertTable, VCEK, VLEK } from '../../certs/amd/cert-table-kit.ts'
 import { issueTdx } from '../../certs/intel/kit.ts'
@@ -377,4 +380,35 @@ test.each<[string, Partial<Kernel>]>([
 ])('a VCEK-signed report with %s is passed on without a certificate', async (_, host) => {
   const { reports } = kernelOf({ answer: milan, ...host })
   expect(await createTsmSource(reports).collect(RAW)).toMatchObject({ certificates: [] })
+})
+
+describe.each([
+  ['a later version', 0x000, 'version 32 is newer than this verifier'],
+  ['a new bit beside the signing key', 0x048, 'reserved at byte 72'],
+  ['a reserved field in use', 0x290, 'reserved at byte 656'],
+])('an SNP report with %s', (_, offset, refusal) => {
+  const initdata = { digest: new Uint8Array(32).fill(9) } as Initdata
+  const forward = (change = (report: Uint8Array) => report) => {
+    const edit: Kernel['edit'] = (field, value) =>
+      field === 'outblob' && value ? change(value.with(offset, 32).fill(9, 0x0c0, 0x0e0)) : value
+    const source = createTsmSource(kernelOf({ answer: milan, edit }).reports)
+    return anchoredEvidence(source, initdata).collect(RAW)
+  }
+
+  test('is forwarded, and only the verifier refuses it', async () => {
+    const evidence = await forward()
+    if (evidence.tee !== 'snp') throw new Error('no SNP evidence')
+    expect(evidence.certificates).toHaveLength(1)
+    expect(() => verifySnp(evidence, amd.anchors, NOW)).toThrow(refusal)
+    expect(diagnoseEvidence(evidence, initdata, NOW)).toMatchObject([{ state: 'warn' }])
+  })
+
+  test.each<[string, (report: Uint8Array) => Uint8Array]>([
+    ['1184 bytes', (report) => Uint8Array.of(...report, 0)],
+    ['no certificate of the VLEK', (report) => report.with(0x048, 1 << 2)],
+    ['the requested report data', (report) => report.with(0x08f, 0)],
+    ['other initdata', (report) => report.with(0x0df, 0)],
+  ])('still fails the helper’s own check: %s', async (message, change) => {
+    await expect(forward(change)).rejects.toThrow(message)
+  })
 })
