@@ -25,6 +25,7 @@ import { findWrongSigningKey, USE_REGISTERED_KEY } from '../membership/signing-k
 import { assessGas } from '../telemetry/dependencies.ts'
 import { checkCollateral } from './doctor-collateral.ts'
 import { checkAllowlist, checkAppRegistry } from './doctor-contracts.ts'
+import { checkHeaders } from './doctor-headers.ts'
 import { checkDependencies, checkProviders, checkRegisteredUrl } from './doctor-health.ts'
 import { checkFinalState, checkHistory, checkLogReading } from './doctor-history.ts'
 import { checkService } from './doctor-service.ts'
@@ -123,8 +124,17 @@ async function runChecks(
       : `Run \`eigenx-tee kms serve\`, and let ${publicUrl} lead to it.`
   const { quorum, service, report } = await checkService(deps, config)
   const unread = log.done ? await checkLogReading(deps, config, report) : []
+  const headers = await checkHeaders(deps.reader, config)
   if (unread.length > 0)
-    return [chain, log, ...moved, ...unread, ...checkProviders(deps.reader, config), running]
+    return [
+      chain,
+      log,
+      ...moved,
+      ...unread,
+      ...headers,
+      ...checkProviders(deps.reader, config),
+      running,
+    ]
   // Below the threshold no share can be confirmed, so the checks would wrongly report a missing
   // one.
   const joining = await checkJoin(deps, keys, {
@@ -151,6 +161,7 @@ async function runChecks(
     log,
     ...apps,
     ...(await checkHistory(deps.reader, config)),
+    ...headers,
     balance,
     running,
     ...allowed,

@@ -10,6 +10,7 @@ import {
 import { APP_REGISTRY_V1_ADDRESS, appRegistryV2Abi } from './abi/registries.ts'
 import { contractAt } from './contract.ts'
 import { mayBePruned } from './pruned.ts'
+import { missingHeaderAsNothing } from './quorum.ts'
 import type { ChainReader, LogFilter } from './reader.ts'
 import { type ReleaseContext, readUpgrades } from './release.ts'
 import { parseAppUpgraded } from './release-event.ts'
@@ -61,7 +62,9 @@ async function fromRecords(context: ReleaseContext): Promise<AppHistory> {
   const ids = Array.from({ length }, (_, index) => count - BigInt(length - index))
   const releases = await inBatches(ids, async (id): Promise<PublishedRelease[]> => {
     const record = await call('getAppRelease', [app, id])
-    const block = await reader.blockByNumber(BigInt(record.publishedBlock))
+    const block = await reader
+      .blockByNumber(BigInt(record.publishedBlock))
+      .catch(missingHeaderAsNothing)
     if (block === undefined) return []
     const events = await readUpgrades(context, block).catch((error: unknown) => {
       if (!mayBePruned(error)) throw error

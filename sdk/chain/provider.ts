@@ -15,6 +15,8 @@ import { redactReason } from './provider-reason.ts'
 /** HTTP 429, or a JSON-RPC error that says the same. */
 export const RATE_LIMITED = 'rate limited: status 429'
 
+export const NO_HEADER = 'lacks the old block, and does not serve its header'
+
 /** Why a provider gave no result. Safe to log and to count. */
 export type Fault =
   | 'timeout'
@@ -29,6 +31,10 @@ export type Fault =
   | 'refused'
   /** It has no such block, or not yet. */
   | 'lacks the block'
+  /** Error 4444: it has dropped the block's body and events. */
+  | 'pruned history'
+  | typeof NO_HEADER
+  | 'lacks the method'
   | 'malformed'
   | 'busy'
   | 'cancelled'
@@ -218,11 +224,11 @@ function createSender({ url, timeoutMs, maxResponseBytes: maxBytes }: ProviderCo
         return { kind: 'fault', fault: RATE_LIMITED, retryAfterSeconds: result.retryAfter }
       if (isAccessFault(`status ${result.status}`))
         return { kind: 'fault', fault: `status ${result.status}` }
-      if (envelope.kind === 'fault' && envelope.fault === 'refused' && SENDING.includes(method))
+      if (envelope.kind === 'fault' && REFUSED.includes(envelope.fault) && SENDING.includes(method))
         return { ...envelope, reason: redactReason(messageOf(Object(raw).error), url) }
       const isRefusal =
         envelope.kind === 'revert' ||
-        (envelope.kind === 'fault' && ['refused', 'access denied'].includes(envelope.fault))
+        (envelope.kind === 'fault' && [...REFUSED, 'access denied'].includes(envelope.fault))
       // Some nodes send a JSON-RPC error with an HTTP error status. Redirects are not followed,
       // because their target is not a configured provider.
       if ((result.status >= 200 && result.status < 300) || isRefusal) return envelope
@@ -236,6 +242,7 @@ function createSender({ url, timeoutMs, maxResponseBytes: maxBytes }: ProviderCo
   }
 }
 
+const REFUSED: readonly Fault[] = ['refused', 'pruned history', 'lacks the method']
 const SENDING = ['eth_estimateGas', 'eth_sendRawTransaction']
 
 const UNREACHABLE: RpcResult<never> = { kind: 'fault', fault: 'unreachable' }
@@ -303,12 +310,15 @@ function readRpcError(error: unknown): RpcResult<unknown> {
   if (typeof error !== 'object' || error === null) return { kind: 'fault', fault: 'refused' }
   const code = 'code' in error ? error.code : undefined
   const text = messageOf(error).slice(0, 200)
+  if (code === 4444 || /pruned history/i.test(text))
+    return { kind: 'fault', fault: 'pruned history' }
   if (code === 3 || REVERTS.test(text)) return readRevert(error)
   if (code === 429 || RATE_LIMITS.test(text)) return { kind: 'fault', fault: RATE_LIMITED }
   if (MISSING_BLOCK.test(text)) return { kind: 'fault', fault: 'lacks the block' }
   const refusal = REJECTIONS.find(([pattern]) => pattern.test(text))?.[1]
   if (refusal === undefined && ACCESS_DENIED.test(text))
     return { kind: 'fault', fault: 'access denied' }
+  if (refusal === undefined && code === -32601) return { kind: 'fault', fault: 'lacks the method' }
   return { kind: 'fault', fault: 'refused', ...(refusal === undefined ? {} : { refusal }) }
 }
 

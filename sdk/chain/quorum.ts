@@ -6,7 +6,14 @@
  * @module
  */
 import { EigenxError } from '../errors.ts'
-import { ACCESS_HINT, type Fault, isAccessFault, RATE_LIMITED, type RpcResult } from './provider.ts'
+import {
+  ACCESS_HINT,
+  type Fault,
+  isAccessFault,
+  NO_HEADER,
+  RATE_LIMITED,
+  type RpcResult,
+} from './provider.ts'
 
 /** The result that k providers agree on. `absent` is a JSON-RPC null. */
 export type QuorumResult<T> = { kind: 'value'; value: T } | { kind: 'absent' } | { kind: 'revert' }
@@ -123,25 +130,41 @@ export function unavailable(
   for (const fault of faults) counts.set(fault, (counts.get(fault) ?? 0) + 1)
   const reasons = [...counts].sort().map(([fault, count]) => `${count} ${fault}`)
   const why = reasons.length === 0 ? '' : ` (${reasons.join(', ')})`
-  const hint = counts.has(RATE_LIMITED)
-    ? 'An RPC provider is rate limiting. Raise its request limit, or use an API key that fewer clients share.'
-    : faults.some(isAccessFault)
-      ? ACCESS_HINT
-      : 'Check that the configured providers are up, in sync and serve the configured chain.'
   const error = new EigenxError(
     'CHAIN_UNAVAILABLE',
     `Too few chain providers responded to the request for ${what}: ${got} of ${needed}${why}`,
     { needed, got },
-    { hint },
+    { hint: hintFor(faults) },
   )
-  if (faults.length > 0 && faults.every((fault) => OUTAGES.includes(fault))) outages.add(error)
+  faultsByError.set(error, faults)
   return error
 }
 
-const OUTAGES: readonly Fault[] = [RATE_LIMITED, 'unreachable', 'busy', 'cancelled']
-const outages = new WeakSet<Error>()
+function hintFor(faults: readonly Fault[]): string {
+  if (faults.includes(RATE_LIMITED))
+    return 'An RPC provider is rate limiting. Raise its request limit, or use an API key that fewer clients share.'
+  if (faults.some(isAccessFault)) return ACCESS_HINT
+  if (faults.includes(NO_HEADER))
+    return 'After history expiry, an RPC provider must serve eth_getHeaderByNumber and eth_getHeaderByHash. Use such providers, or archive nodes.'
+  if (faults.includes('pruned history')) return 'Use RPC providers that keep old events.'
+  return 'Check that the configured providers are up, in sync and serve the configured chain.'
+}
+
+export const OUTAGES: readonly Fault[] = [RATE_LIMITED, 'unreachable', 'busy', 'cancelled']
+const faultsByError = new WeakMap<object, readonly Fault[]>()
+const faultsOf = (error: unknown): readonly Fault[] => faultsByError.get(Object(error)) ?? []
 
 /** Whether a request failed regardless of its content, so that a smaller one would fail too. */
 export function isOutage(error: unknown): boolean {
-  return error instanceof Error && outages.has(error)
+  const faults = faultsOf(error)
+  return faults.length > 0 && faults.every((fault) => OUTAGES.includes(fault))
+}
+
+/** Whether a provider refused a failed request with error 4444. */
+export const isExpiredHistory = (error: unknown): boolean =>
+  faultsOf(error).includes('pruned history')
+
+/** For `catch`, where the caller can do without an old block whose header the providers lack. */
+export function missingHeaderAsNothing(error: unknown): undefined {
+  if (!faultsOf(error).includes(NO_HEADER)) throw error
 }

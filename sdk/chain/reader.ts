@@ -15,6 +15,7 @@ import type { Hex } from '../bytes.ts'
 import { configInvalid } from '../errors.ts'
 import { CA_PIN_SYNTAX, caPinsOf, hasValidCaPins } from '../http/ca-pins.ts'
 import { LruMap } from '../lru.ts'
+import { blockRequest, chooseResponse, mayHaveExpired } from './expired-blocks.ts'
 import { agreeOnHead, collectHeads } from './head-quorum.ts'
 import { createProvider, type Provider, type RequestQueue, type RpcResult } from './provider.ts'
 import { createProviderHealth, type ProviderStatus } from './provider-health.ts'
@@ -60,7 +61,10 @@ export type ChainReader = {
   pinnedBlock(): Promise<BlockRef>
   /** The newest block that k providers have. */
   latestBlock(): Promise<BlockRef>
-  /** The canonical block of that height; `undefined` when k providers have none. */
+  /**
+   * The canonical block of that height; `undefined` when k providers have none. A block below the last
+   * pinned one exists, so the lack of its header is CHAIN_UNAVAILABLE.
+   */
   blockByNumber(number: bigint): Promise<BlockRef | undefined>
   /** That block, canonical or not; `undefined` when k providers do not know it. */
   blockByHash(hash: Hash32): Promise<BlockRef | undefined>
@@ -134,18 +138,24 @@ export function createChainReader(config: ChainReaderConfig): ChainReader {
     const isFailing = providers.map((_, index) => health.isFailing(index, tag))
     return collectHeads(responses, { quorum, isFailing, waitsForAll })
   }
-  const fetchBlock = async (name: bigint | Hash32): Promise<BlockRef | undefined> => {
-    const isHash = typeof name === 'string'
-    const result = await queryQuorum({
+  let pinnedNumber = -1n
+  const fetchBlock = async (
+    name: bigint | Hash32,
+    isHead = false,
+  ): Promise<BlockRef | undefined> => {
+    const mustExist = typeof name === 'bigint' && name < pinnedNumber
+    const result = await awaitQuorum({
       what: `block ${name}`,
-      method: isHash ? 'eth_getBlockByHash' : 'eth_getBlockByNumber',
-      params: [isHash ? name : numberToHex(name), false],
-      // The header of another block counts as malformed.
-      parse: (value) => {
-        const block = parseHeader(value)
-        return (isHash ? block?.hash : block?.number) === name ? block : undefined
-      },
+      quorum,
+      responses: providers.map(async (provider) => {
+        const block = await queryProvider(provider, blockRequest('Block', name), closing.signal)
+        // A provider that lacks a head only lags.
+        if (isHead || !mayHaveExpired(block)) return block
+        const header = await queryProvider(provider, blockRequest('Header', name), closing.signal)
+        return chooseResponse(block, header, mustExist)
+      }),
       canonical: canonicalHeader,
+      onAlarm: recordAlarm,
     })
     return result.kind === 'value' ? result.value : undefined
   }
@@ -156,7 +166,10 @@ export function createChainReader(config: ChainReaderConfig): ChainReader {
     if (known !== undefined) return known
     const pending = heads(tag)
       .then(async (responses) => {
-        const block = await agreeOnHead(tag, quorum, responses, fetchBlock)
+        const block = await agreeOnHead(tag, quorum, responses, (number) =>
+          fetchBlock(number, true),
+        )
+        if (tag === finality) pinnedNumber = block.number
         if (tag === 'finalized' && block.number > finalNumber) finalNumber = block.number
         return block
       })
@@ -246,7 +259,7 @@ async function queryProvider<T>(
 ): Promise<RpcResult<T | undefined>> {
   const result = await provider.request(method, params, [closing], queue)
   if (result.kind !== 'value') return result
-  if (result.value === null && method.startsWith('eth_getBlock'))
+  if (result.value === null && /^eth_get(Block|Header)/.test(method))
     return { kind: 'value', value: undefined }
   const value = parse(result.value)
   return value === undefined ? { kind: 'fault', fault: 'malformed' } : { kind: 'value', value }

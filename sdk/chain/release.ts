@@ -21,6 +21,7 @@ import { type ConfirmationCache, findConfirmation } from './confirmation.ts'
 import { contractAt } from './contract.ts'
 import { readHeads } from './heads.ts'
 import { MAX_WINDOW_SECONDS, PREVIOUS_RELEASE, parsePreviousPin } from './previous-release.ts'
+import { isExpiredHistory } from './quorum.ts'
 import type { ChainReader } from './reader.ts'
 import { parseAppUpgraded } from './release-event.ts'
 import { hasReleaseAfter, isRegistryV2, readRecordConfirmedAt } from './release-record.ts'
@@ -327,8 +328,16 @@ async function resolveSeveral(
     if (found === 'gave-up') throw ambiguous(app, releaseBlock.number)
     return found === 'none' ? undefined : found
   }
-  const newest =
-    (await confirmedUpTo(latest.number)) ?? (await readPrunedConfirmation(context, releaseBlock))
+  const findNewest = async (): Promise<ChainLog | undefined> => {
+    try {
+      const found = await confirmedUpTo(latest.number)
+      if (found !== undefined || (await hasEventsOf(context, releaseBlock))) return found
+    } catch (error) {
+      if (!isExpiredHistory(error)) throw error
+    }
+    return readPrunedConfirmation(context, releaseBlock)
+  }
+  const newest = await findNewest()
   const isFinal = newest === undefined || newest.blockNumber <= block.number
   const final = isFinal ? newest : await confirmedUpTo(block.number)
   const selected = selectConfirmedUpgrade({ upgrades, confirmation: final, creation })
@@ -336,6 +345,19 @@ async function resolveSeveral(
   const next = selectConfirmedUpgrade({ upgrades, confirmation: newest, creation })
   if (next !== selected) throw notFinalYet(app, releaseBlock.number)
   return selected
+}
+
+/** Reads by range, which no store answers. Providers prune the oldest blocks first. */
+async function hasEventsOf(
+  { reader, contracts, app }: ReleaseContext,
+  { number }: BlockRef,
+): Promise<boolean> {
+  const events = await reader.logs({
+    address: contracts.appController,
+    topics: [[APP_UPGRADED_V15_TOPIC, APP_UPGRADED_V14_TOPIC], addressTopic(app)],
+    in: { fromBlock: number, toBlock: number },
+  })
+  return events.length > 0
 }
 
 /**
@@ -349,13 +371,6 @@ async function readPrunedConfirmation(
   { number, hash: blockHash }: BlockRef,
 ): Promise<ChainLog | undefined> {
   const address = contracts.appController
-  // By range, which no store answers. Providers prune the oldest blocks first.
-  const unpruned = await reader.logs({
-    address,
-    topics: [[APP_UPGRADED_V15_TOPIC, APP_UPGRADED_V14_TOPIC], addressTopic(app)],
-    in: { fromBlock: number, toBlock: number },
-  })
-  if (unpruned.length > 0) return undefined
   // A later confirmation would have cleared the pending release.
   const call = controllerAt(reader, contracts, latest)
   if (BigInt(await call('getAppPendingReleaseBlockNumber', [app])) !== number)

@@ -1,8 +1,8 @@
 /** A network on ordinary full nodes: its commands, and a drill that replaces every operator. */
 import { execFile } from 'node:child_process'
-import { readFile, writeFile } from 'node:fs/promises'
+import { readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { afterAll, beforeAll, expect, test, vi } from 'vitest'
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest'
 import { runDoctor } from '../../kms/commands/doctor-actions.ts'
 import { initFolder } from '../../kms/commands/init.ts'
 import { parseInitdata } from '../../policy/initdata/parse.ts'
@@ -17,6 +17,7 @@ import { findFreePorts } from '../../toolkit/sim/operators.ts'
 import { type Program, startProgram } from '../../toolkit/sim/program.ts'
 import { type Devnet, startDevnet, storedReleases } from '../kit/devnet.ts'
 import { type Checkout, checkout, podOf } from '../toolkit/release/kit.ts'
+import { createProject } from '../toolkit/release/rollout/stand-in.ts'
 
 const PATIENT = { timeout: 180_000, interval: 500 }
 const LIMIT = '{ per_second = 1000, burst = 4000, concurrent = 64 }'
@@ -97,19 +98,72 @@ test.each(['omitted', 'refused'] as const)(
 test('kms doctor passes, and says what would need archive providers', async () => {
   const warnings = async () =>
     (await runDoctor(configOf(devnet.operators[0]), () => undefined, '60')).match(
-      /^warn .*(prun|version 1|lacks release).*/gm,
+      /^warn .*(prun|version 1|lacks release|getHeader).*/gm,
     )
   expect(await warnings()).toEqual([
     expect.stringContaining('prune old state: a finality stall needs archive'),
     expect.stringContaining('prune old events: a recovery needs archive'),
   ])
   devnet.provider.isArchive = true
-  expect(await warnings().finally(() => (devnet.provider.isArchive = false))).toBeNull()
+  onTestFinished(
+    () => void Object.assign(devnet.provider, { isArchive: false, servesHeaders: true }),
+  )
+  expect(await warnings()).toBeNull()
+  devnet.provider.servesHeaders = false
+  expect(await warnings()).toEqual([
+    expect.stringContaining('provider 1 does not serve eth_getHeaderByNumber'),
+  ])
 })
+
+test('restarted operators and the commands serve an app whose release’s block has expired', async () => {
+  const { provider, operators } = devnet
+  const project = await createProject({ ...devnet, chain: { ...devnet.chain, url: provider.url } })
+  const succeed = async (line: string): Promise<string> => {
+    const { code, out, err } = await project.run(line)
+    expect(code, `${line}: ${out}${err}`).toBe(0)
+    return out
+  }
+  await succeed('init --image simulator.invalid/app:1 --disclose')
+  const deploy = 'deploy --context chosen --env-file .env'
+  // The denial ends the first deployment after its release, because no pod runs yet.
+  project.write('cluster/denial', 'no pod yet')
+  expect((await project.run(deploy)).err).toContain('no pod yet')
+  await rm(project.at('cluster/denial'))
+  project.write('cluster/applied.yaml', project.read('app/release/pod.yaml'))
+  project.reportPod(new Date(), new Date(0))
+  await waitForFinality(devnet.chain.url)
+  const wallet = await project.bootGuest()
+  for (const { url } of operators)
+    await expect.poll(() => storedReleases(url), PATIENT).toHaveLength(2)
+  await waitForFinality(devnet.chain.url)
+  await provider.prune()
+  const [appId] = /(?<=^app_id = ")\w+/m.exec(project.read('app/eigenx.toml')) ?? []
+  const user = checkout({ 'network.toml': project.read('app/network.toml') })
+
+  for (const oldBlocks of ['null', 'refused'] as const) {
+    provider.oldBlocks = oldBlocks
+    await Promise.all(operators.map((operator) => operator.restart()))
+    expect(await project.bootGuest()).toBe(wallet)
+    expect(await succeed(deploy)).toMatch(/^Release 0 .* is deployed/)
+    const { text } = await user.run(`inspect ${appId} --json`)
+    expect(JSON.parse(text).rows).toContainEqual(
+      expect.objectContaining({ name: 'Release', result: 'passed' }),
+    )
+
+    provider.servesHeaders = false
+    const refused = await project.run(deploy)
+    provider.servesHeaders = true
+    expect(refused).toMatchObject({
+      code: 1,
+      err: expect.stringContaining('eth_getHeaderByNumber'),
+    })
+  }
+}, 600_000)
 
 test('after every operator is replaced, pods that were released before get their keys', async () => {
   const before = await boot(devnet.app.initdata, DEMO_SECRET.name)
-  // A second app, whose pod has never run.
+  const count = (await storedReleases(devnet.operators[0]?.url ?? '')).length + 1
+  // A further app, whose pod has never run.
   const toml = (devnet.app.initdata.data['eigenx.toml'] ?? '')
     .replace(/^app_id = .*\n/m, '')
     .replace('[operators]\n', `$&app_controller = "${devnet.contracts.appController}"\n`)
@@ -120,7 +174,7 @@ test('after every operator is replaced, pods that were released before get their
   await run(app, 'release publish')
   const firstPod = parseInitdata(Buffer.from(String(app.files['release/initdata.toml'])))
   const founders = devnet.operators
-  await expect.poll(() => storedReleases(founders[0]?.url ?? ''), PATIENT).toHaveLength(2)
+  await expect.poll(() => storedReleases(founders[0]?.url ?? ''), PATIENT).toHaveLength(count)
   await devnet.provider.prune()
 
   const networkFile = join(devnet.folder, 'network.toml')
@@ -152,7 +206,7 @@ test('after every operator is replaced, pods that were released before get their
   await Promise.all(newcomers.map((newcomer) => kms('register', newcomer)))
   for (const { url } of newcomers) {
     await expect.poll(() => activeMembers(url), PATIENT).toHaveLength(6)
-    await expect.poll(() => storedReleases(url), PATIENT).toHaveLength(2)
+    await expect.poll(() => storedReleases(url), PATIENT).toHaveLength(count)
   }
   for (const founder of founders) {
     await kms('leave --hours 1', founder)

@@ -14,6 +14,7 @@ import {
   type ReleaseStore,
 } from '../../../kms/releases/store.ts'
 import { watchReleases } from '../../../kms/releases/watch.ts'
+import { readAppHistory } from '../../../sdk/chain/app-history.ts'
 import { readAppReleases } from '../../../sdk/chain/app-releases.ts'
 import { formatPreviousPin, PREVIOUS_RELEASE } from '../../../sdk/chain/previous-release.ts'
 import { type ChainReader, createChainReader } from '../../../sdk/chain/reader.ts'
@@ -39,15 +40,12 @@ let anvil: Anvil
 let provider: PruningProvider
 let reader: ChainReader
 let registries: Record<'AppController' | 'version 1' | 'version 2', Devnet>
+const connect = () =>
+  createChainReader({ rpcUrls: [provider.url], quorum: 1, chainId: 31337, timeoutMs: 60_000 })
 beforeAll(async () => {
   anvil = await startAnvil()
   provider = await startPruningProvider(anvil.url)
-  reader = createChainReader({
-    rpcUrls: [provider.url],
-    quorum: 1,
-    chainId: 31337,
-    timeoutMs: 60_000,
-  })
+  reader = connect()
   const standIns = await deployDevnet({ rpcUrl: anvil.url })
   registries = {
     AppController: standIns,
@@ -57,12 +55,21 @@ beforeAll(async () => {
 })
 beforeEach(() => {
   provider.oldEvents = 'omitted'
+  provider.oldBlocks = 'refused'
+  provider.servesHeaders = true
 })
 afterAll(async () => {
   reader.close()
   provider.stop()
   await anvil.stop()
 })
+
+/** A reader that has cached no header. */
+function newReader(): ChainReader {
+  const fresh = connect()
+  onTestFinished(fresh.close)
+  return fresh
+}
 
 const release = (id: number, publicEnv = {}) => ({
   imageDigest: `sha256:${String(id).padStart(64, '0')}`,
@@ -146,7 +153,8 @@ describe.each(['AppController', 'version 1', 'version 2'] as const)('with %s', (
       await expect.poll(() => first.store.list('')).toHaveLength(name === 'AppController' ? 2 : 1)
       await prune()
       provider.oldEvents = oldEvents
-      const restarted = await operator(devnet, {}, first.medium)
+      provider.oldBlocks = oldEvents === 'omitted' ? 'null' : 'refused'
+      const restarted = await operator(devnet, { reader: newReader() }, first.medium)
       expect(await restarted.serves(app)).toEqual([1])
       expect(await (await operator(devnet)).serves(app)).toBe(
         oldEvents === 'omitted' ? 'RELEASE_NOT_FOUND' : 'CHAIN_UNAVAILABLE',
@@ -225,6 +233,21 @@ it('stores unrequested releases up to one limit, and requested ones up to anothe
   await expect.poll(() => store.list('')).toHaveLength(1)
 })
 
+it('a release without a header is a gap in the app’s history, and the app can still be stopped', async () => {
+  const contracts = registries['version 2']
+  const app = await publish(contracts)
+  await prune()
+  provider.servesHeaders = false
+  const fresh = newReader()
+  const { latest, status, unavailable } = await readAppReleases(fresh, contracts, app)
+  expect([status, unavailable?.hint]).toEqual([
+    'STARTED',
+    expect.stringContaining('history expiry'),
+  ])
+  const history = await readAppHistory({ reader: fresh, contracts, app, block: latest, latest })
+  expect(history).toEqual({ releases: [], completeness: 'gaps' })
+})
+
 it('serves a release although the store fails', async () => {
   const devnet = registries['version 2']
   const app = await publish(devnet)
@@ -280,6 +303,8 @@ describe('two releases in the block that created an app, after pruning', () => {
     expect(await serves(appId)).toEqual(before)
     await expect.poll(() => store.list('').length).toBeGreaterThan(0)
     await prune()
+    expect(await serves(appId)).toEqual(after)
+    provider.oldEvents = 'refused'
     expect(await serves(appId)).toEqual(after)
   })
 })
