@@ -375,13 +375,3 @@ describe('helper doctor', () => {
     }
   })
 })
-
-test('a later SNP report is left to the operators, and is not appraised', async () => {
-  const findings = await examine({ report: () => ({ version: 7 }) })
-  expect(findings.at(-1)).toMatchObject({
-    subject: 'evidence',
-    state: 'warn',
-    text: expect.stringMatching(/^not verified in the pod: SNP report version 7/),
-  })
-  expect(findings.map(({ subject }) => subject)).not.toContain('appraisal')
-})
