@@ -1,4 +1,4 @@
-# After an update of a bundled package, run `npm run contents` on its branch.
+# After an update of a bundled package, run `npm run generate` on its branch.
 version: 2
 updates:
   - package-ecosystem: npm

@@ -57,7 +57,7 @@ export function formatList(program: TrustedProgram, contents: Contents): string 
   const own = linesOf(contents)
   const ofChild = contents.child ? linesOf(contents.child).filter((one) => !own.includes(one)) : []
   return [
-    `# Everything in ${subject}. Written by \`npm run contents\`.`,
+    `# Everything in ${subject}. Written by \`npm run generate\`.`,
     ...own,
     ...(contents.child ? ['# Only in the child process of the doctor, which gets no key.'] : []),
     ...ofChild.map((line) => `child-${line}`),

@@ -1,4 +1,4 @@
-/** `npm run contents`: rewrites the lists of the trusted programs, their totals, and the HTTPS sidecar's hash and example. @module */
+/** A step of `npm run generate`: rewrites the lists of the trusted programs, their totals, and the HTTPS sidecar's hash and example. @module */
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { bundleHttpsSidecar } from './bundle.ts'

@@ -4,7 +4,7 @@ import { PAGES, ROOT } from './tools/reference/pages.ts'
 
 const read = (path: string) => readFileSync(new URL(path, ROOT), 'utf8')
 
-test.each(Object.entries(PAGES))('%s is what `npm run reference` writes', (path, write) => {
+test.each(Object.entries(PAGES))('%s is what `npm run generate` writes', (path, write) => {
   expect(read(path)).toBe(write())
 })
 

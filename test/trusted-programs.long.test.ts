@@ -14,7 +14,7 @@ describe.each(['helper', 'kms', 'toolkit/manager'] as const)('%s/main.ts', (prog
     contents = await measureContents(program)
   })
 
-  test('the program’s contents match its committed list (npm run contents)', () => {
+  test('the program’s contents match its committed list (npm run generate)', () => {
     expect(read(listPath(program))).toBe(formatList(program, contents))
     const totals = `\`${listPath(program)}\` . ${contents.files.length} . \\S+ . ${contents.packages.length} `
     expect(read('docs/reference/trusted-programs.md')).toMatch(new RegExp(totals))
@@ -48,7 +48,7 @@ describe.each(['helper', 'kms', 'toolkit/manager'] as const)('%s/main.ts', (prog
   })
 })
 
-test('the share core contains what its list says, and no request handling (npm run contents)', async () => {
+test('the share core contains what its list says, and no request handling (npm run generate)', async () => {
   const contents = await measureContents('kms/epoch')
   expect(read(listPath('kms/epoch'))).toBe(formatList('kms/epoch', contents))
   const services = /^kms\/(http|authorize|releases|tokens|audit|collateral|commands)\//

@@ -2,7 +2,7 @@
  * Compiles the contracts of this folder with solc from npm and writes `artifacts.json` and
  * `registries.json`, a line for each contract.
  *
- * Run `npx tsx kms/contracts/compile.ts` after a change of a `.sol` file. The artifacts are
+ * Run `npm run generate` after a change of a `.sol` file. The artifacts are
  * committed, so that nothing but this script and its test needs a compiler; the test compiles again
  * and compares.
  * @module

@@ -1,4 +1,4 @@
-/** Additions pass; `npm run surface` records them. */
+/** Additions pass; `npm run generate` records them. */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

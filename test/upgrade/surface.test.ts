@@ -1,4 +1,4 @@
-/** Additions pass; `npm run surface` records them. */
+/** Additions pass; `npm run generate` records them. */
 import { expect, test } from 'vitest'
 import { interfaceLines } from '../tools/surface/interfaces.ts'
 import { readSnapshot, removedFrom } from '../tools/surface/snapshot.ts'

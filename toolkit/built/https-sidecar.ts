@@ -1,5 +1,5 @@
 /**
- * Every build of the HTTPS sidecar that a version of eigenx-tee has shipped. `npm run contents` adds
+ * Every build of the HTTPS sidecar that a version of eigenx-tee has shipped. `npm run generate` adds
  * the current build, and no entry is ever removed. Pure.
  * @module
  */

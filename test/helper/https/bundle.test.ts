@@ -13,8 +13,8 @@ import { ROOT } from '../../kit/child.ts'
 
 const { program, contents } = await bundleHttpsSidecar()
 
-test('the HTTPS sidecar’s hash and contents are recorded (npm run contents)', () => {
-  const advice = 'The sidecar has changed, so every app gets a new one. Run "npm run contents".'
+test('the HTTPS sidecar’s hash and contents are recorded (npm run generate)', () => {
+  const advice = 'The sidecar has changed, so every app gets a new one. Run "npm run generate".'
   expect(findSidecarVersion(hashFile(Buffer.from(program))), advice).toBeDefined()
   expect(readFileSync(ROOT + listPath(HTTPS_SIDECAR), 'utf8')).toBe(
     formatList(HTTPS_SIDECAR, contents),
@@ -28,7 +28,7 @@ test.each([
   expect(findSidecarVersion(sha256)).toBe(version)
 })
 
-test('the S3 example has the sidecar’s code (npm run contents), and imports nothing else', async () => {
+test('the S3 example has the sidecar’s code (npm run generate), and imports nothing else', async () => {
   const files = await compileExample()
   const own = [...files.keys()].map((path) => `./${basename(path)}`)
   expect(own).toContain('./serve.mjs')

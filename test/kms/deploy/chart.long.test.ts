@@ -34,7 +34,7 @@ const member = (n: number, more: object = {}) => ({
 })
 
 describe.runIf(runsWith('helm'))('the operator chart', () => {
-  test('renders the StatefulSet that the quick tests check', () => {
+  test('renders the StatefulSet that the quick tests check (npm run generate)', () => {
     const recorded = readFileSync(new URL('rendered.yaml', import.meta.url), 'utf8')
     expect(render()).toEqual(statefulSetOf(recorded))
   })

@@ -7,12 +7,7 @@ import { OPERATOR_API } from '../../../kms/http/api.ts'
 
 const read = (path: string) => readFileSync(new URL(`../../../${path}`, import.meta.url), 'utf8')
 
-/**
- * What Helm 3 makes of the chart with operator.toml beside it. After a change of the chart:
- * helm template operator kms/deploy/chart --set-file config=test/kms/deploy/operator.toml \
- *   --set image=registry.example.com/eigenx-tee@sha256:$(printf '0%.0s' {1..64}) \
- *   --set ingress.host=operator.example --set monitoring=true > test/kms/deploy/rendered.yaml
- */
+/** The chart with the operator.toml of this folder, as `npm run generate` renders it. */
 const rendered = parseAllDocuments(read('test/kms/deploy/rendered.yaml')).map((document) =>
   z
     .looseObject({ kind: z.string(), data: z.record(z.string(), z.string()).optional() })

@@ -16,7 +16,7 @@ const RECORD = new URL('../../fixtures/eigenx-policy.json', import.meta.url)
 const record = z.object({ rulesSha256: z.string(), wasmSha256: z.string() })
 
 describe('our rule set', () => {
-  it('is rules.rego, minified', () => {
+  it('is rules.rego, minified (npm run generate)', () => {
     const source = new URL('../../../policy/rule-sets/eigenx/rules.rego', import.meta.url)
     expect(minifyRego(readFileSync(source, 'utf8'))).toBe(EIGENX_RULES)
   })
@@ -39,7 +39,7 @@ describe('our rule set', () => {
     })
   })
 
-  it('the rules and the WASM module match the hashes in the build record', () => {
+  it('the rules and the WASM module match the hashes in the build record (npm run generate)', () => {
     const stated = record.parse(JSON.parse(readFileSync(RECORD, 'utf8')))
     expect(stated.rulesSha256).toBe(EIGENX_RULES_SHA256)
     expect(createHash('sha256').update(readFileSync(WASM)).digest('hex')).toBe(stated.wasmSha256)

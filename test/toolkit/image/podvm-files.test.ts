@@ -26,7 +26,7 @@ function filesOf(programs: Programs): string[] {
   )
 }
 
-test('a podVM has the text files of the snapshot', async () => {
+test('a podVM has the text files of the snapshot (npm run generate)', async () => {
   const common = filesOf(GCP)
   const changedBy = (more: Partial<Programs>): string[] =>
     filesOf({ ...GCP, ...more }).filter((file) => !common.includes(file))

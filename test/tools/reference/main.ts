@@ -1,4 +1,4 @@
-/** `npm run reference`: writes the pages of docs/reference that come from the code. @module */
+/** A step of `npm run generate`: writes the pages of docs/reference that come from the code. @module */
 import { writeFileSync } from 'node:fs'
 import { PAGES, ROOT } from './pages.ts'
 

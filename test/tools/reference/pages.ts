@@ -9,17 +9,19 @@ import { ERROR_REMEDIES } from './codes/error-remedies.ts'
 import { describeCommands } from './command-line.ts'
 import { describeFindingCodes } from './findings.ts'
 import { readGuideCommands } from './guides.ts'
+import { describeOperatorToml } from './operator-toml.ts'
 import { describeSdk } from './sdk.ts'
 
 export const ROOT = new URL('../../../', import.meta.url)
 
-const GENERATED = '<!-- Written by `npm run reference`: change the code, not this page. -->'
+const GENERATED = '<!-- Written by `npm run generate`: change the code, not this page. -->'
 
 const SDK_EXAMPLE = `\`\`\`ts
 import { createClient, isEigenxError, toHex } from 'eigenx-tee-sdk'
 
 const eigenx = createClient()
 try {
+  const mnemonic = await eigenx.getMnemonic() // the same after every restart
   const { key } = await eigenx.proveKey('queue', { algorithm: 'ed25519' })
   console.log(toHex(key)) // the public key, as 0x…
 } catch (error) {
@@ -34,6 +36,7 @@ export const PAGES: Readonly<Record<string, () => string>> = {
   'docs/reference/findings.md': () => page('Finding codes', ...describeFindingCodes()),
   'docs/reference/command-line.md': commandLine,
   'docs/reference/sdk.md': sdk,
+  'docs/reference/operator-toml.md': describeOperatorToml,
 }
 
 function commandLine(): string {

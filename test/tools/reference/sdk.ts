@@ -97,11 +97,17 @@ function readExports(root: string, entries: readonly Entry[]): Export[][] {
           ...readExport(name.name, resolve(name)),
           isDeprecated: isDeprecatedExport(name),
         }))
-        .toSorted((a, b) => Number(b.isValue) - Number(a.isValue) || (a.name < b.name ? -1 : 1))
+        .toSorted((a, b) => rankOf(a) - rankOf(b) || (a.name < b.name ? -1 : 1))
     })
   } finally {
     compiler.close()
   }
+}
+
+/** What every app uses comes first, then the other values, then the types. */
+function rankOf({ name, isValue }: Export): number {
+  const first = ['createClient', 'Client']
+  return first.includes(name) ? first.indexOf(name) : first.length + Number(!isValue)
 }
 
 /** Whether the entry point takes this name from a folder `deprecated`. */

@@ -1,5 +1,5 @@
 /**
- * `npm run surface`: records additions to the public surface. It refuses to record a removal; where
+ * A step of `npm run generate`: records additions to the public surface. It refuses to record a removal; where
  * a line changed without breaking any program, delete it from the snapshot by hand.
  * @module
  */

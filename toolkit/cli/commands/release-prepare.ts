@@ -113,19 +113,19 @@ const addSourceOptions = (command: Command) =>
     .option('--strip-comments', 'leave the comments of eigenx.toml out of the initdata')
     .option(
       '--pin-hosts',
-      'with --guarded-start: the release decides what localhost and hostAliases mean (guests from 0.6.0)',
+      'with --guarded-start: the release decides what localhost and hostAliases mean',
     )
     .option(
       '--guarded-start',
-      'start containers only through the guard, which supplies sealed.NAME, pins ConfigMap files and keeps images apart (guests from 0.5.0)',
+      'start containers only through the guard, which supplies sealed.NAME, pins ConfigMap files and keeps images apart',
     )
     .option(
       '--declared-ports-only',
-      'close every port that no container declares and no probe uses; needs guarded start (guests from 0.6.0)',
+      'close every port that no container declares and no probe uses; needs guarded start',
     )
     .option(
       '--require-guard',
-      'request the key only in a guest that refuses containers whose variables are still sealed (0.4.0 and later)',
+      'request the key only in a guest that refuses containers whose variables are still sealed',
     )
     .option(
       '--convert-volumes',

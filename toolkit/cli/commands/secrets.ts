@@ -97,7 +97,7 @@ export function addSecretsCommands(program: Command, { io, exit }: Context): voi
 
   command(
     'upgrade',
-    'sign a secrets file of a version before 0.4.0',
+    'sign an unsigned secrets file',
     'You vouch for its values and recipients, so check its history first. Every command that changes the secrets also upgrades them. Earlier versions cannot read the result.',
     '$ eigenx-tee secrets upgrade',
   ).action(async (files) => exit(await (await handlers()).merge(io, files)))
