@@ -135,7 +135,7 @@ const DIFFERENCES = {
     warning(
       `the containers share one address, so only one can listen on ${ports}. Configure another port for the others.`,
     ),
-  ends: (names) =>
+  'job-restarts': (names) =>
     warning(
       `by its restart policy, ${names} may end. The pod would then restart it for ever, and never be ready. ${RUN_ONCE} For a service that keeps running, write "restart: always".`,
     ),

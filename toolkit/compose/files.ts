@@ -39,7 +39,7 @@ const DEFINITION_KEYS = [
   'template_driver',
 ] as const
 
-/** A config or a secret. */
+/** Reads an entry of the top-level `configs` or `secrets`. @returns `undefined` after a refusal. */
 export function readDefinedFile(
   reader: Reader,
   { target }: Mount,
@@ -58,31 +58,34 @@ export function readDefinedFile(
   const name = definition.key.toUpperCase()
   if (labels) reader.differ('ignored', `${kind}s.${show(definition.key)}.labels`)
   for (const one of Object.values(drivers)) reader.refuse(one, `A pod has no ${one.key}.`)
-  const format = (node: Node, template: string): File => {
+  /** Records the mount, checks its placeholders, and returns the file for the manifest. */
+  const mountText = (node: Node, template: string): File => {
     const hasSecret = template.includes(MARK)
     const filled = reader.secrets.forSealing(template)
     const mounted = { service: reader.service, node, written: title, target, text: filled }
     reader.findings.mounted.push(mounted)
-    // Beside a value of .env, any other `${sealed.` makes the whole text a secret.
+    // A text with both a value of .env and a literal `${sealed.` is sealed as a whole. The guard
+    // fills no placeholder in a sealed file, so such a text must pass the checks of a sealed file.
     if (hasSecret && checkInterpolated(reader, node, `The ${title}`, filled))
       checkSealedFile(reader, mounted)
     return {
       path: '',
       mode,
-      text: formatFile(reader, template, { node, name: target, wholeName: name }),
+      text: recordFile(reader, template, { node, name: target, wholeName: name }),
       isLiteral: !hasSecret && checkPublicFile(reader, mounted),
     }
   }
-  const toBeSet = (argument: string, origin: string): File => {
+  /** The project lacks the value, so the user is told to run `secrets set`. */
+  const mountUnsetSecret = (argument: string, origin: string): File => {
     const secret = { name, value: undefined, origin, source: title }
     reader.differ('to-set', `eigenx-tee secrets set ${reader.secrets.nameOf(secret)} ${argument}`)
-    return format(definition, reader.secrets.mark(secret))
+    return mountText(definition, reader.secrets.mark(secret))
   }
-  if (content && kind === 'config') return format(content, reader.template(content))
+  if (content && kind === 'config') return mountText(content, reader.template(content))
   if (environment) {
     const variable = reader.forManifest(environment)
     const marker = reader.lookUp(variable)?.marker
-    if (marker !== undefined) return format(environment, marker)
+    if (marker !== undefined) return mountText(environment, marker)
     return reader.refuse(
       environment,
       `The ${title} needs ${show(variable)}. Give it a value in .env.`,
@@ -90,7 +93,7 @@ export function readDefinedFile(
   }
   if (file === undefined) {
     if (kind === 'secret' && (external?.entries || reader.flag(external)))
-      return toBeSet('FILE', title)
+      return mountUnsetSecret('FILE', title)
     return reader.refuse(
       definition,
       `The ${title} needs a file${kind === 'config' ? ', content' : ''} or environment.`,
@@ -105,7 +108,7 @@ export function readDefinedFile(
     )
   if (kind === 'secret' && reader.project.entry(path).kind === 'missing') {
     reader.record({ path, id }, { kind: 'absent' })
-    return toBeSet(shellWord(written), fileOrigin(id))
+    return mountUnsetSecret(shellWord(written), fileOrigin(id))
   }
   const found = readLocalFile(reader, file, {
     path,
@@ -117,6 +120,7 @@ export function readDefinedFile(
   return found && { ...found, mode: mode | (found.mode & 0o111) }
 }
 
+/** Reads a file of the project, and seals or pins it. @returns `undefined` after a refusal. */
 export function readLocalFile(reader: Reader, node: Node, local: LocalFile): File | undefined {
   const { path, id, written, target, secretName } = local
   const entry = reader.project.entry(path)
@@ -152,12 +156,13 @@ export function readLocalFile(reader: Reader, node: Node, local: LocalFile): Fil
     checkSealedFile(reader, mounted, otherwise)
     reader.record(local, { kind: 'private' })
     const secret = { name, value: text, origin: fileOrigin(id), source: written }
-    return { ...file, text: formatFile(reader, reader.secrets.mark(secret), place) }
+    return { ...file, text: recordFile(reader, reader.secrets.mark(secret), place) }
   }
   reader.record(local, { kind: 'public', fingerprint: fingerprint(text) })
   const isLiteral = checkPublicFile(reader, mounted)
   if (answer === 'unasked') reader.differ('unasked', written)
-  // The conversion goes on to find its other obstacles, but gives no manifest.
+  // The user must still choose between public and sealed. Until then, the conversion only collects
+  // its other refusals, and writes no manifest.
   if (answer === undefined)
     reader.findings.newFiles.push({
       ...local,
@@ -168,11 +173,15 @@ export function readLocalFile(reader: Reader, node: Node, local: LocalFile): Fil
       hasPlaceholder: hasPlaceholder(reader, mounted),
     })
   const origin = answer === 'unasked' ? answer : isNewSource(reader, local) ? 'new' : 'known'
-  return { ...file, text: formatFile(reader, text, place, origin), isLiteral }
+  return { ...file, text: recordFile(reader, text, place, origin), isLiteral }
 }
 
-/** @param origin - An `unasked` file has a warning of its own. */
-function formatFile(
+/**
+ * Records whether the file is sealed or newly public, which the command then tells the user.
+ * @param origin - `unasked`: the file became public without a question, and has its own warning.
+ * @returns The file's text in the manifest.
+ */
+function recordFile(
   reader: Reader,
   template: string,
   place: Omit<Target, 'kind'>,

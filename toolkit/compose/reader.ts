@@ -139,6 +139,7 @@ export class Reader {
     else this.differ('tolerated', message)
   }
 
+  /** Records how the pod differs from the Compose file. `differences.ts` has the message of each kind. */
   differ(kind: Difference, what: string = this.service): void {
     const { differences } = this.findings
     differences.set(kind, (differences.get(kind) ?? new Set()).add(what))

@@ -26,7 +26,10 @@ export function orderDependencies(services: readonly Service[]): Service[] {
   }
 }
 
-/** @param services - Each after its dependencies. */
+/**
+ * Tells the user which services start first, and which wait in the pod although they did not in Compose.
+ * @param services - Each after its dependencies.
+ */
 export function reportOrder(services: readonly Service[]): void {
   const first = orderDependencies(services)
   for (const { reader } of first) reader.differ('order')
@@ -41,7 +44,11 @@ export function reportOrder(services: readonly Service[]): void {
   }
 }
 
-/** No key says that a service is a job, so only a declared end gets a warning. */
+/**
+ * A pod restarts a job for ever, unless another service waits for the job to complete. A Compose file
+ * does not mark its jobs, so this guesses. A service that is probably a job, such as one with
+ * `restart: "no"` and no ports, gets a warning. A service that only might be one gets a note.
+ */
 export function reportRestarts(service: Service, image: ImageConfig | undefined): void {
   const { reader, fields, role } = service
   const condition = fields.deploy?.entries?.get('restart_policy')?.entries?.get('condition')
@@ -52,9 +59,10 @@ export function reportRestarts(service: Service, image: ImageConfig | undefined)
   const isServer = [publishesPorts, fields.expose, fields.healthcheck, runsImageServer].some(
     Boolean,
   )
-  const isDeclaredToEnd = policy.startsWith('on-failure')
+  const isProbablyJob = policy.startsWith('on-failure')
     ? !isServer
     : policy !== '' && !publishesPorts
-  if (isDeclaredToEnd) reader.differ('ends')
-  else if (policy !== '' || !isServer) reader.differ('restart')
+  const mightBeJob = policy !== '' || !isServer
+  if (isProbablyJob) reader.differ('job-restarts')
+  else if (mightBeJob) reader.differ('restart')
 }

@@ -105,7 +105,7 @@ describe('a ticket', () => {
     for (let i = 0; i < 10_001; i++) gate.shed('b')
     leave()
     expect(gate.positionOf('a', ticket)).toBe(1)
-    // Nobody comes while nobody is at work: all numbers are called.
+    // The gate is idle for an hour, so the queue advances past every ticket.
     time.nowMs += 3_600_000
     gate.shed('c')
     expect(gate.positionOf('a', ticket)).toBeUndefined()

@@ -103,7 +103,18 @@ function matchKey(
     : key
 }
 
-type SortedPods = Record<'current' | 'outdated' | 'leaving' | 'failed' | 'strays', Pod[]>
+type SortedPods = {
+  /** The workload's pods of this release. */
+  current: Pod[]
+  /** The workload's pods that Kubernetes has yet to replace. */
+  outdated: Pod[]
+  /** Terminating pods of another release. */
+  leaving: Pod[]
+  /** Pods of this release that have ended with an error. */
+  failed: Pod[]
+  /** Pods of an earlier release of the app that this workload does not own. */
+  strays: Pod[]
+}
 
 /** Each list has the newest pod first. Finished pods count only where they are the result. */
 function sortPods({ expected, workload, pods }: RolloutFacts): SortedPods {

@@ -32,24 +32,38 @@ export type RolloutVerdict = {
 export function decideRollout(facts: RolloutFacts): RolloutVerdict {
   const { expected } = facts
   const progress = readProgress(facts)
-  const { goal, key, outdated, leaving, strays, hasEnded, isUp, upSeconds } = progress
+  const { goal, key, hasEnded, upSeconds } = progress
   if (expected.kind === 'CronJob' || expected.kind === 'PodTemplate')
-    return describeIdle(expected, [...outdated, ...strays])
+    return describeIdle(expected, [...progress.outdated, ...progress.strays])
 
-  const { all: obstacles, isHeld } = listObstacles(facts, progress)
-  const isRolledOut = isUp && !isHeld && outdated.length + leaving.length === 0
+  const { all: obstacles, isHeld: hasBlockingObstacle } = listObstacles(facts, progress)
+  const areAllReady = progress.isUp
+  const hasOldPods = progress.outdated.length + progress.leaving.length > 0
+  const isRolledOut = areAllReady && !hasOldPods && !hasBlockingObstacle
+  const wantsNoPod = goal.pods === 0 && !hasEnded
+  if (isRolledOut && wantsNoPod) return describeIdle(expected, [])
+
   const count = countPods(expected, progress)
-  const state = { summary: [count, ...listAwaitedPods(progress)].join(' '), obstacles }
-  if (isRolledOut && goal.pods === 0 && !hasEnded) return describeIdle(expected, [])
-  if (key.kind === 'missing' && (isUp || key.refusals.length > 0))
-    return { ...state, status: 'no-key' }
-  if (!isRolledOut || key.kind === 'earlier') return { ...state, status: 'not-ready' }
-  if (!progress.isStable) {
-    const summary = `${count} Each pod must stay up for ${upSeconds} s.`
-    return { status: 'not-ready', summary, obstacles, settlesWithinSeconds: upSeconds }
-  }
-  // Without a pod to match, no receipt has been seen.
-  if (!progress.hasGuest) return { ...state, status: 'not-ready' }
+  const summary = [count, ...listAwaitedPods(progress)].join(' ')
+  const notReady: RolloutVerdict = { status: 'not-ready', summary, obstacles }
+  // A missing key is reported first, because it may be why a pod is not ready.
+  if (key.kind === 'missing' && (areAllReady || key.refusals.length > 0))
+    return { ...notReady, status: 'no-key' }
+  // Condition 1. A pod that got its key under an earlier release still has that release's secrets.
+  if (!isRolledOut || key.kind === 'earlier') return notReady
+  // Condition 2.
+  if (!progress.isStable)
+    return {
+      ...notReady,
+      summary: `${count} Each pod must stay up for ${upSeconds} s.`,
+      settlesWithinSeconds: upSeconds,
+    }
+  // Condition 3. Until a pod has a guest, there is no receipt to look for.
+  return progress.hasGuest ? decideByReceipts(progress, count) : notReady
+}
+
+/** For pods that are up: `deployed` with the operators' receipts, and otherwise only `applied`. */
+function decideByReceipts({ key, hasEnded }: RolloutProgress, count: string): RolloutVerdict {
   if (key.kind === 'confirmed') return { status: 'deployed', summary: count, obstacles: [] }
   const subject = hasEnded ? `${count} Its` : 'The pods are ready. Their'
   return {

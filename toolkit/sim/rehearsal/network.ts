@@ -40,13 +40,16 @@ export function findMismatches(network: Network, release: Release): string[] {
   )
   if (!attestation.methods.some((method) => method === platform.method))
     found.push(`The network does not serve the attestation method ${platform.method}.`)
-  else if (listPinned(network, release)?.length === 0)
-    found.push('The network lists no guest image that the release’s measurements admit.')
-  else found.push(...describeDates(listPinned(network, release) ?? [], release.now))
+  else found.push(...findGuestMismatches(network, release))
   return found
 }
 
-function describeDates(guests: readonly Guest[], now: Date): string[] {
+function findGuestMismatches(network: Network, release: Release): string[] {
+  const { now } = release
+  const guests = listAdmittedGuests(network, release)
+  if (guests === 'any') return []
+  if (guests.length === 0)
+    return ['The network lists no guest image that the release’s measurements admit.']
   if (guests.some((guest) => isCurrent(guest, now.getTime() / 1000))) return []
   return guests.map(
     (guest) => `The network lists guest ${guestName(guest)} only ${describePeriod(guest)}.`,
@@ -56,7 +59,7 @@ function describeDates(guests: readonly Guest[], now: Date): string[] {
 /** The devnet's operators trust the simulated image as far as the network trusts the real one. */
 export function operatorSettings(network: Network, release: Release): ConfigOverrides {
   const { attestation } = network.config
-  const [image] = listImages(network, release) ?? []
+  const [image] = listImagesToSimulate(network, release)
   const { guests } = rowOfTee(release.platform.tee)
   const entry = image && {
     ...SIMULATED_IMAGES[guests],
@@ -84,35 +87,36 @@ export function needsSecureBoot(network: Network, release: Release): boolean {
     rowOfTee(release.platform.tee).guests === 'azure' &&
     network.config.attestation.azure.requireSecureBoot
   return (
-    isRequired && !listImages(network, release)?.some((image) => image.requireSecureBoot === false)
+    isRequired &&
+    !listImagesToSimulate(network, release).some((image) => image.requireSecureBoot === false)
   )
 }
 
 type Image = ImageGuarantees & Pick<Guest, 'bindsInitdata' | 'requireSecureBoot'>
 
 /**
- * The network's guests of the release's platform that its pin admits, whatever their dates.
- * @returns `undefined` if the network lists none for that platform, and so allows any.
+ * The guests that both the network and the release's measurement pin admit, whatever their dates.
+ * @returns `any` if the network lists no guest for the release's platform.
  */
-function listPinned({ config }: Network, { env, platform }: Release): Guest[] | undefined {
+function listAdmittedGuests({ config }: Network, { env, platform }: Release): Guest[] | 'any' {
   const listed = listGuests(config.attestation).filter((guest) =>
     isEnabled(guest.platform, [platform.method]),
   )
   const pinned = pinItems(env[PIN_KEYS.measurements])
-  if (listed.length === 0) return undefined
+  if (listed.length === 0) return 'any'
   return listed.filter((guest) => pinned.length === 0 || pinned.includes(pinOf(guest) ?? ''))
 }
 
 /**
- * Of those guests, today's, the most trusted first.
- * @returns `undefined` for a platform that cannot be simulated.
+ * The admitted guests that the network serves today. Guests that enforce initdata come first, and
+ * among equals those with a hardened boot. Empty for a platform that cannot be simulated.
  */
-function listImages(network: Network, release: Release): Image[] | undefined {
+function listImagesToSimulate(network: Network, release: Release): Image[] {
   const { platform, now } = release
-  if (!platform.isSimulated) return undefined
-  const guests = listPinned(network, release)
+  if (!platform.isSimulated) return []
+  const guests = listAdmittedGuests(network, release)
   // Operators that list no image serve any, without vouching for it.
-  if (guests === undefined) return [{ enforcesInitdata: false, bindsInitdata: false }]
+  if (guests === 'any') return [{ enforcesInitdata: false, bindsInitdata: false }]
   return guests
     .filter((guest) => isCurrent(guest, now.getTime() / 1000))
     .sort(
