@@ -26,6 +26,7 @@ type Kind =
   | 'version'
   /** The location of revocation data. */
   | 'source'
+  /** No order among the values, so a change never counts as admitting less. */
   | 'neutral'
 
 /** `*` stands for one part of a key. */
@@ -43,6 +44,8 @@ const RULES: Readonly<Record<string, Kind>> = {
   'attestation.minimum_launch_tcb.*.*': 'floor',
   'attestation.tcb_floors': 'restrictions',
   'attestation.crl_dir': 'source',
+  'attestation.vcek_dir': 'neutral',
+  'attestation.fetch_vceks': 'neutral',
   'attestation.crl_refresh_seconds': 'neutral',
   'attestation.require_crl': 'on-is-less',
   'attestation.crl_grace_days': 'ceiling',
@@ -95,6 +98,8 @@ const RULES: Readonly<Record<string, Kind>> = {
   'attestation.*.project_id': 'neutral',
   'attestation.*.audiences': 'choices',
   'attestation.*.minimum_swversion': 'floor',
+  'attestation.*.jwks_url': 'neutral',
+  'attestation.*.jwks_file': 'neutral',
   'attestation.*.jwks.*': 'neutral',
   'attestation.*.refresh_seconds': 'neutral',
   'attestation.*.max_age_seconds': 'ceiling',

@@ -30,7 +30,7 @@ function watch<T extends Socket>(socket: T): T & { ended: Promise<unknown> } {
 
 async function start(limits = {}, respond: RequestListener = (_, response) => response.end('ok')) {
   const app = createServer(respond)
-  const { forward, forwardWebSocket } = createProxy(`${await listen(app)}`)
+  const { forward, forwardWebSocket } = createProxy(`${await listen(app)}`, undefined, () => {})
   const server = createLimitedServer({ key, cert }, forward, forwardWebSocket, {
     ...LIMITS,
     ...limits,

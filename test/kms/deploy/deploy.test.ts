@@ -68,7 +68,7 @@ test('the systemd unit reloads the current configuration, and its stop timeout l
   expect(seconds * 1000).toBeGreaterThan(limits.shutdownMs + 5000)
 })
 
-test('the rendered chart holds the alerts and the dashboard as they are now', () => {
+test('the rendered chart holds the alerts and the dashboard as they are now (npm run generate)', () => {
   const rules = rendered.find(({ kind }) => kind === 'PrometheusRule')
   expect(rules?.spec).toEqual(parse(read('kms/deploy/chart/alerts.yaml')))
   const dashboard = JSON.parse(mounted('eigenx-tee-operator.json'))

@@ -1,5 +1,5 @@
 import { spawn } from 'node:child_process'
-import { readFileSync } from 'node:fs'
+import { readFileSync, readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { locateCli } from '../../../scripts/checkout/programs.ts'
 import { VERSION } from '../../../sdk/version.ts'
@@ -36,6 +36,11 @@ test.each(['', 'release', 'secrets', 'kms'])('every command of "%s" has a group'
   const { help } = await helpOf(name === '' ? [] : [name])
   expect(help).toMatch(/^Commands \w.*:$/m)
   expect(help).not.toMatch(/^Commands:$/m)
+})
+
+test('--help names the file with the manual’s index', async () => {
+  const path = /^ {2}(\/.*README\.md)$/m.exec((await helpOf([])).help)?.[1] ?? ''
+  expect(readFileSync(path, 'utf8')).toContain('how-to/run-an-operator.md')
 })
 
 test('-h hides the rare options, and --help lists them by purpose', async () => {

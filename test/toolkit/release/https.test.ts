@@ -10,7 +10,7 @@ import { hashFile } from '../../../policy/prepare/pinned-files.ts'
 import { applyGuard } from '../../../toolkit/assessment/guarded.ts'
 import { Container } from '../../../toolkit/assessment/policy-data.ts'
 import { toWorkload } from '../../../toolkit/assessment/workload.ts'
-import { SIDECAR_PATH } from '../../../toolkit/built/https-sidecar.ts'
+import { findSidecarVersion, SIDECAR_PATH } from '../../../toolkit/built/https-sidecar.ts'
 import known from '../../../toolkit/built/https-sidecars.json' with { type: 'json' }
 import { readHttpsSidecar } from '../../../toolkit/built/programs.ts'
 import { missingFlags } from '../../../toolkit/chain/changes.ts'
@@ -61,6 +61,8 @@ async function prepare(yaml: string, settings = SETTINGS, runtimeClass = 'kata-r
 
 const first = await prepare(PLAIN)
 const HASH = hashFile(Buffer.from(await readHttpsSidecar()))
+if (findSidecarVersion(HASH) === undefined)
+  throw new Error('The HTTPS sidecar has changed. Run "npm run generate".')
 
 describe('prepare', () => {
   test('opens only the sidecar’s ports, and adds a Service, a claim and the program', async () => {
