@@ -4,6 +4,12 @@
  *
  * Every pod comes with an RSA key and a report of its own, so an operator can remember of it no more
  * than of a real one.
+ *
+ * The budget of 7 units is 0.8 times the CPU time of eigenx-kms-go 0.4.3, which took 11.3 ms per
+ * grant where one unit was 1.2 to 1.4 ms. Go's handler, verifier and contract reader ran behind
+ * HTTP, with our simulated AMD root, without their registry and measurement checks. They got an
+ * anvil chain, 24 kB of initdata, RSA-3072 keys and eight callers; the figure is the median of
+ * seven rounds on a busy machine. Go needed 28 MiB at rest, and 35 MiB under load.
  * @module
  */
 import { createPublicKey, randomBytes } from 'node:crypto'

@@ -2,6 +2,9 @@
  * Boot to mnemonic of the guest's helper bundle with a pinned master public key, by the age and size of the
  * operator set. Provider, operators and Attestation Agent are stand-ins. The provider and each operator have a TLS
  * origin of their own.
+ *
+ * The stand-ins sign no receipts. Round trips are those that the helper waits for in turn,
+ * including the handshakes of TCP and TLS, but not DNS.
  * @module
  */
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'

@@ -1,6 +1,10 @@
 /**
  * What the worst request of each kind of sender costs an operator with the default rate limits, and
  * how much a flood of such requests from one address delays honest grants.
+ *
+ * The operator has no worker threads. CPU time is the mean of five requests, and memory is the
+ * largest rise of the resident set during one request. In a flood, one address sends the worst
+ * request ten times a second for 15 seconds, while 200 honest pods request their keys.
  * @module
  */
 import { readFileSync, writeFileSync } from 'node:fs'

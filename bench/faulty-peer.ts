@@ -1,4 +1,10 @@
-/** How much one peer with costly responses delays another operator's grants. @module */
+/**
+ * How much one peer with costly responses delays another operator's grants.
+ *
+ * One of two operators is replaced by a server that the other polls about once a second. Meanwhile
+ * 200 honest pods request their keys within 15 seconds.
+ * @module
+ */
 import { once } from 'node:events'
 import { createServer } from 'node:net'
 import { parseSecretsRequest } from '../sdk/wire/secrets.ts'

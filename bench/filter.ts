@@ -1,4 +1,9 @@
-/** What the packet filter adds to a pod's start, in private network namespaces. Needs root and iptables. @module */
+/**
+ * What the packet filter adds to a pod's start, in private network namespaces. Needs root and iptables.
+ *
+ * The time omits the kernel modules that a podVM loads.
+ * @module
+ */
 import { mkdtempSync, readdirSync, readlinkSync, realpathSync, rmSync, symlinkSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

@@ -1,4 +1,9 @@
-/** What guarded start adds to a container, below a stand-in for kata-agent. @module */
+/**
+ * What guarded start adds to a container, below a stand-in for kata-agent.
+ *
+ * The added time is the difference of two means, so it varies widely. The CDH is a stand-in too.
+ * @module
+ */
 import { mkdtempSync, readdirSync, readFileSync, realpathSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

@@ -1,4 +1,10 @@
-/** The memory of the helper, started as its unit in a guest does, and the cost of its boot. @module */
+/**
+ * The memory of the helper, started as its unit in a guest does, and the cost of its boot.
+ *
+ * The helper gets its mnemonic from four operators, and rests for 40 seconds. Each figure of
+ * memory is the worst of three processes.
+ * @module
+ */
 import { readFileSync } from 'node:fs'
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'

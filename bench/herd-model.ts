@@ -1,6 +1,8 @@
 /**
  * A discrete-event model of many pods that start at once. Admission control and the pods' retries are
  * the production code; only the work is a number of milliseconds.
+ *
+ * The model omits TLS, connection limits and bootstrap views.
  * @module
  */
 import { jitteredRetryAfterMs } from '../helper/quorum/round.ts'

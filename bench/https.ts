@@ -1,4 +1,9 @@
-/** The HTTPS sidecar's rate beside Caddy's, each on one core, and the sidecar's memory. @module */
+/**
+ * The HTTPS sidecar's rate beside Caddy's, each on one core, and the sidecar's memory.
+ *
+ * Needs `.ci/install-proxies`. 32 connections request responses of 1 KiB over HTTP/1.1.
+ * @module
+ */
 import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'

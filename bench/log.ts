@@ -1,6 +1,10 @@
 /**
  * RPC calls of those who follow the EpochLog, counted by a provider on loopback that plays five
  * years of Ethereum. The followers are the production code; the clock is simulated.
+ *
+ * The chain has 12-second blocks, finality every 32 blocks, state for 128 blocks, and one
+ * certified entry every 2,220 seconds. Simulated peers serve checkpoints. Counts are per provider,
+ * for four operators and with Multicall3 unless a row says otherwise.
  * @module
  */
 import { readLatestOutputs } from '../kms/custody/latest-output.ts'

@@ -6,6 +6,7 @@
  */
 import { readFileSync, writeFileSync } from 'node:fs'
 import { parseArgs } from 'node:util'
+import { VERSION } from '../sdk/version.ts'
 import { answerRows } from './answers.ts'
 import { bootRows } from './boot.ts'
 import { composeRows } from './compose.ts'
@@ -109,8 +110,15 @@ const unknown = wanted.filter((name) => !(name in PARTS))
 if (unknown.length > 0)
   stop(`no such part: ${unknown.join(', ')}; there are ${Object.keys(PARTS).join(', ')}`)
 
-const run: Run = { machine: describeMachine(), unitMs: 1000 * measureUnit(), rows: [] }
 const failed: string[] = []
+const run: Run = {
+  version: VERSION,
+  command: ['npm run bench --', ...process.argv.slice(2)].join(' '),
+  failed,
+  machine: describeMachine(),
+  unitMs: 1000 * measureUnit(),
+  rows: [],
+}
 for (const [part, measure] of Object.entries(PARTS)) {
   if (wanted.length > 0 && !wanted.includes(part)) continue
   process.stderr.write(`measuring ${part}`)

@@ -1,4 +1,11 @@
-/** Whether an operator leaks memory: one process serves 100,000 new pods. @module */
+/**
+ * Whether an operator leaks memory: one process serves 100,000 new pods.
+ *
+ * The live heap is what remains after a forced garbage collection. It grows by compiled code, and
+ * by the cache of contract calls, which has at most 4,096 entries. Resident memory varies by up to
+ * 30 MiB between full collections.
+ * @module
+ */
 
 import { createChainReader } from '../sdk/chain/reader.ts'
 import { parseSecretsRequest } from '../sdk/wire/secrets.ts'

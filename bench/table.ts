@@ -3,6 +3,11 @@ import { cpus, totalmem } from 'node:os'
 import type { Row } from './row.ts'
 
 export type Run = {
+  /** Of eigenx-tee. */
+  version: string
+  command: string
+  /** The parts that ended with an error, and so have no rows. */
+  failed: string[]
   machine: string
   /** Milliseconds of processor time. */
   unitMs: number
@@ -48,7 +53,8 @@ export function compareRuns(before: Run, after: Run): string {
   return joinCells(['what', 'before', 'after', 'change'], cells)
 }
 
-const isMissed = ({ value, budget }: Row) => budget !== undefined && !(value <= budget)
+export const isMissed = ({ value, budget }: Row): boolean =>
+  budget !== undefined && !(value <= budget)
 
 function explain({ name, value, unit, budget = 0, why }: Row): string {
   const percent = Math.round(100 * (value / budget - 1))
@@ -56,12 +62,12 @@ function explain({ name, value, unit, budget = 0, why }: Row): string {
   return `- ${name}: ${figures}${why === undefined ? '' : `. ${why}`}`
 }
 
-function joinCells(head: readonly string[], lines: readonly (readonly string[])[]): string {
+export function joinCells(head: readonly string[], lines: readonly (readonly string[])[]): string {
   const rule = head.map(() => '---')
   return [head, rule, ...lines].map((line) => `| ${line.join(' | ')} |`).join('\n')
 }
 
 /** Three significant digits: the fourth is noise. */
-function formatNumber(value: number): string {
+export function formatNumber(value: number): string {
   return value >= 100 ? String(Math.round(value)) : String(Number(value.toPrecision(3)))
 }

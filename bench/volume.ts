@@ -2,6 +2,11 @@
  * A persistent volume in an emulated guest, beside plain ext4 and LUKS2 with the same integrity mode,
  * and the same volume on a disk server.
  * Times are by the guest's clock, which counts instructions. Needs `.ci/install-qemu`.
+ *
+ * The guest has Linux 6.1, one vCPU, and disks whose flushes are ignored. LUKS2 is `cryptsetup`
+ * with `aes-xts-random`, `--integrity hmac-sha256` and 4 KiB sectors, which uses the same kernel
+ * code. The disk server has no tunnel. The emulated network card has no segmentation offload, so
+ * the guest's kernel handles about 200 packets for each synced write.
  * @module
  */
 import { randomBytes } from 'node:crypto'

@@ -58,7 +58,7 @@ function requireSamples(): void {
   const missing = SAMPLE_FOLDERS.filter((name) => !root || !hasFiles(resolve(ROOT, root, name)))
   if (missing.length > 0)
     throw new Error(
-      `A release must be tested with the genuine evidence samples. Set EIGENX_TEE_VECTORS to their folder (see CONTRIBUTING.md). Missing: ${missing.join(', ')}.`,
+      `A release must be tested with the genuine evidence samples. Set EIGENX_TEE_VECTORS to their folder (see test/README.md). Missing: ${missing.join(', ')}.`,
     )
 }
 

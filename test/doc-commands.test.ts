@@ -5,7 +5,7 @@ import { commandsIn, fault } from './kit/documented-commands.ts'
 import { DOCUMENTS } from './kit/documents.ts'
 
 const ROOT = new URL('../', import.meta.url).pathname
-const documents = DOCUMENTS.filter((name) => name === 'README.md' || name.startsWith('docs/'))
+const documents = DOCUMENTS.filter((name) => /^(README|CHANGELOG|docs\/)/.test(name))
 
 describe('commands in the documents', () => {
   it('control: an unknown command or option is detected', () => {

@@ -8,9 +8,12 @@ test.each(Object.entries(PAGES))('%s is what `npm run generate` writes', (path, 
   expect(read(path)).toBe(write())
 })
 
-test.each(Object.keys(PAGES))('the index links to %s', (path) => {
-  expect(read('docs/README.md')).toContain(`](${path.replace('docs/', '')})`)
-})
+test.each(Object.keys(PAGES).filter((path) => path.startsWith('docs/')))(
+  'the index links to %s',
+  (path) => {
+    expect(read('docs/README.md')).toContain(`](${path.replace('docs/', '')})`)
+  },
+)
 
 test('every function of eigenx-tee-sdk has an example', () => {
   const [sdk = ''] = read('docs/reference/sdk.md').split('\n## eigenx-tee/')

@@ -58,13 +58,13 @@ function redirectOf(address: string): string {
 }
 
 it('redirects the old address of each moved page, and keeps the fragment', () => {
-  const moved = [...read('docs/how-to/earlier-versions.md').matchAll(/^\| `(.+)\.md`/gm)]
+  const moved = Object.keys(JSON.parse(readFileSync(join(ROOT, 'docs/moved-pages.json'), 'utf8')))
   expect(moved.length).toBeGreaterThan(20)
-  for (const [, path] of moved) {
-    expect(existsSync(join(ROOT, `docs/${path}.md`))).toBe(false)
-    const page = redirectOf(`docs/${path}.html`).replace(/#.*/, '')
+  for (const path of moved) {
+    expect(existsSync(join(ROOT, path))).toBe(false)
+    const page = redirectOf(path.replace(/md$/, 'html')).replace(/#.*/, '')
     expect(read(page)).toContain('<h1')
-    expect(read(`docs/${path}.md`)).toBe(read(page.replace(/html$/, 'md')))
+    expect(read(path)).toBe(read(page.replace(/html$/, 'md')))
   }
   expect(redirectOf('docs/how-to/respond-to-alerts.html#backupstale')).toBe(
     '/docs/how-to/alert-runbook.html#backupstale',

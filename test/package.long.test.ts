@@ -313,7 +313,7 @@ describe('the tutorial', () => {
   })
 
   test('the tarball installs without a warning', () => {
-    // A registry may add that prom-client is deprecated: CONTRIBUTING.md says why the package stays.
+    // A registry may add that prom-client is deprecated: docs/maintaining.md says why the package stays.
     expect(warnings.replace(/^npm warn deprecated prom-client@.*\n/m, '')).toBe('')
   })
 

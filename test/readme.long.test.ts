@@ -1,4 +1,4 @@
-/** Types the commands of the README's "Use it", from the installation of the packed package to "Verified" and the SDK. */
+/** Types the commands of the README's "Use it", from the installation of the packed package to a mnemonic and "Verified". */
 import { copyFile, mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
@@ -74,7 +74,7 @@ test(
       else said = await terminal.run(`${typed}echo "exit code $?"`, `${expected}exit code ${code}`)
       if (code === 1) review = said
     }
-    expect(said).toMatch(/^mnemonic:( [a-z]+){24}$/m)
+    expect(terminal.output()).toMatch(/^mnemonic:( [a-z]+){24}$/m)
     expect(terminal.output()).toMatch(/Verified.*All \d checks passed/s)
     const wallets = terminal.output().match(/^Wallet: 0x\w{40}/gm) ?? []
     expect([wallets.length, new Set(wallets).size]).toEqual([2, 1])

@@ -1,6 +1,6 @@
 /**
  * The tiers of tests, by what a test needs. `EIGENX_TEE_TEST_TIERS=devnet,system` selects some.
- * CONTRIBUTING.md says when each tier runs.
+ * test/README.md says when each tier runs.
  * @module
  */
 import { readdirSync, readFileSync } from 'node:fs'

@@ -1,5 +1,5 @@
 # A tag vVERSION publishes both packages to npm with provenance, and attaches the version's files to
-# the tag's release. The steps before the tag are in CONTRIBUTING.md.
+# the tag's release. The steps before the tag are in docs/maintaining.md.
 name: Publish
 
 on:

@@ -54,7 +54,7 @@ function sidebar(): DefaultTheme.SidebarItem[] {
         ? itemsOf(pages)
         : groups.map((group) => ({
             text: group.text,
-            collapsed: true,
+            collapsed: index > 0,
             items: itemsOf(group.pages),
           })),
   }))
@@ -81,12 +81,13 @@ function writeLinkedTests(out: string): void {
     cpSync(join(ROOT, path), join(out, `${path}.txt`))
 }
 
-/** Keeps the old addresses in docs/how-to/earlier-versions.md working, as HTML and as text. */
+/** Keeps the old addresses of docs/moved-pages.json working, as HTML and as text. */
 function writeRedirects(out: string): void {
-  const table = readFileSync(join(ROOT, 'docs/how-to/earlier-versions.md'), 'utf8')
-  const rows = table.matchAll(/^\| `(.+\.md)` \| \[.+\]\(([^#)]+)(#.+)?\) \|$/gm)
-  for (const [, oldPath = '', link = '', section = ''] of rows) {
-    const [from, to] = [join('docs', oldPath), join('docs/how-to', link)]
+  const moved: Record<string, string> = JSON.parse(
+    readFileSync(join(ROOT, 'docs/moved-pages.json'), 'utf8'),
+  )
+  for (const [from, address] of Object.entries(moved)) {
+    const [to = '', section = ''] = address.split(/(?=#)/)
     const page = relative(dirname(from), to).replace(/md$/, 'html')
     // The script keeps the fragment, with which an alert names its entry in the runbook.
     const html = `<!doctype html><meta charset="utf-8"><title>Moved</title>
@@ -105,7 +106,7 @@ export default defineConfig({
   srcDir: '..',
   outDir: '../dist/site',
   cacheDir: '../node_modules/.vitepress',
-  srcExclude: ['node_modules/**', 'test/**', 'policy/**', 'kms/**', 'helper/**', 'dist/**'],
+  srcExclude: ['node_modules/**', 'test/*/**/*.md', 'policy/**', 'kms/**', 'helper/**', 'dist/**'],
   rewrites: (path) => path.replace(/README\.md$/, 'index.md'),
   markdown: {
     // GitHub's anchors, so that one link works in the repository and on the site.
@@ -120,7 +121,9 @@ export default defineConfig({
       // `rewrites` renames the pages, but not the links to them.
       const normalize = markdown.normalizeLink
       markdown.normalizeLink = (url) =>
-        normalize(url.replace(/^([\w./-]*)README\.md/, '$1index.md').replace(/^test\/.+/, '$&.txt'))
+        normalize(
+          url.replace(/^([\w./-]*)README\.md/, '$1index.md').replace(/^test\/.+\.ts$/, '$&.txt'),
+        )
     },
   },
   buildEnd: ({ outDir }) => {
@@ -129,6 +132,12 @@ export default defineConfig({
     writeRedirects(outDir)
   },
   themeConfig: {
+    nav: [
+      { text: 'getMnemonic()', link: '/docs/tutorial' },
+      { text: 'Sealed secrets', link: '/docs/how-to/eigenx-provider' },
+      { text: 'Operators', link: '/docs/how-to/run-an-operator' },
+      { text: 'All pages', link: '/docs/' },
+    ],
     sidebar: sidebar(),
     outline: 'deep',
     search: { provider: 'local' },

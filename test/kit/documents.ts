@@ -7,6 +7,7 @@ const LINK = /\]\((?!https?:)([^)#\s]+)(?:#[^)]*)?\)/g
 
 export const DOCUMENTS: readonly string[] = [
   ...readdirSync(ROOT),
+  'test/README.md',
   ...readdirSync(join(ROOT, 'docs'), { recursive: true, encoding: 'utf8' }).map(
     (name) => `docs/${name}`,
   ),

@@ -69,7 +69,11 @@ const PAGES: Readonly<Record<string, SampleRun & { expected: unknown }>> = {
 }
 
 /** By servers.long.test.ts, and by the tutorial's test in package.long.test.ts. */
-const RUN_ELSEWHERE = ['docs/how-to/https.md', 'docs/how-to/store-data.md', 'docs/tutorial.md']
+const RUN_ELSEWHERE = [
+  'docs/how-to/https-with-the-sdk.md',
+  'docs/how-to/store-data.md',
+  'docs/tutorial.md',
+]
 /** Signatures, and the examples of doc comments. */
 const GENERATED = 'docs/reference/sdk.md'
 

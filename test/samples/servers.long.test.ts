@@ -34,7 +34,7 @@ async function serve(options: Omit<ProgramOptions, 'name'>, ready: string): Prom
 }
 
 test.runIf(runsWith('pebble') && runsWith('redis-check-rdb'))(
-  'the samples of https.md run after the installation that it describes',
+  'the samples of https-with-the-sdk.md run after the installation that it describes',
   async () => {
     const cwd = await mkdtemp(join(tmpdir(), 'eigenx-tee-samples-ca-'))
     onTestFinished(() => rm(cwd, { recursive: true, force: true }))
@@ -62,7 +62,7 @@ test.runIf(runsWith('pebble') && runsWith('redis-check-rdb'))(
 
     const directory = `https://localhost:${caPort}/dir`
     const ca = `directoryUrl: '${directory}'`
-    const result = await reader.follow(readPage('docs/how-to/https.md'), {
+    const result = await reader.follow(readPage('docs/how-to/https-with-the-sdk.md'), {
       env: {
         ...(await helperWith({ EAB_HMAC_KEY: hmacKey })),
         NODE_EXTRA_CA_CERTS: join(cwd, 'cert.pem'),

@@ -7,6 +7,7 @@ import { fileURLToPath } from 'node:url'
 import { ERRORS, type ErrorCode } from '../../../sdk/errors.ts'
 import { ERROR_REMEDIES } from './codes/error-remedies.ts'
 import { describeCommands } from './command-line.ts'
+import { listFigurePages } from './figures.ts'
 import { describeFindingCodes } from './findings.ts'
 import { readGuideCommands } from './guides.ts'
 import { describeOperatorToml } from './operator-toml.ts'
@@ -37,6 +38,7 @@ export const PAGES: Readonly<Record<string, () => string>> = {
   'docs/reference/command-line.md': commandLine,
   'docs/reference/sdk.md': sdk,
   'docs/reference/operator-toml.md': describeOperatorToml,
+  ...listFigurePages(ROOT),
 }
 
 function commandLine(): string {

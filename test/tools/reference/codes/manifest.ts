@@ -36,7 +36,7 @@ export const MANIFEST_CODES: Entries = {
   ],
   IMAGE_PRIVATE: [
     'The image is private, and the guest has no login for its registry. The pod will not start.',
-    'Give the guest a [registry login](../how-to/seal-secrets.md#private-registries).',
+    'Give the guest a [registry login](../how-to/private-registries.md).',
   ],
   IMAGE_VARIABLE_RESTATED: [
     'kubelet would replace a variable of the image with a Service’s address, so the deployed manifest repeats the image’s value.',
@@ -84,11 +84,11 @@ export const MANIFEST_CODES: Entries = {
   ],
   PULL_SECRET_SIZE: [
     '`imagePullSecrets` count against AWS’s limit on user data. EC2 creates no podVM if they do not fit.',
-    '[Seal the login](../how-to/seal-secrets.md#private-registries), which then takes no user data.',
+    '[Seal the login](../how-to/private-registries.md), which then takes no user data.',
   ],
   REGISTRY_LOGIN_EXPIRES: [
     'The registry login is a cloud’s short-lived access token. A pod that starts after its expiry cannot pull the image.',
-    'Use a [lasting login](../how-to/seal-secrets.md#private-registries), or another registry.',
+    'Use a [lasting login](../how-to/private-registries.md), or another registry.',
   ],
   SERVICE_PORT_CLOSED: [
     'A Service sends traffic to a port that the pod’s packet filter closes.',

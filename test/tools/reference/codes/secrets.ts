@@ -20,7 +20,7 @@ export const SECRET_CODES: Entries = {
   ],
   REGISTRY_CREDENTIALS_UNUSED: [
     'The release has a sealed registry login that the CDH will not use, so a private image cannot be pulled with it.',
-    'Make the change that the message names: see [Private registries](../how-to/seal-secrets.md#private-registries).',
+    'Make the change that the message names: see [Private registries](../how-to/private-registries.md).',
   ],
   SEALED_IN_PROBE: [
     'An exec probe or hook can get the public text `sealed.…` in place of a secret.',
