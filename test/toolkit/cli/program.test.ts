@@ -1,5 +1,5 @@
 import { spawn } from 'node:child_process'
-import { readFileSync, readFileSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { locateCli } from '../../../scripts/checkout/programs.ts'
 import { VERSION } from '../../../sdk/version.ts'
