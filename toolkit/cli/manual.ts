@@ -11,7 +11,7 @@ export function describeManual(): string[] {
     existsSync,
   )
   return [
-    'The manual, whose pages messages name as docs/…:',
+    'Paths such as docs/how-to/… are pages of the manual, which begins at:',
     `  ${index ?? 'docs/README.md in the npm package eigenx-tee'}`,
   ]
 }
