@@ -151,6 +151,7 @@ test('an app leaves its network with its funds and data, and without the exposed
     return readLedger(client)
   })
 
+  expect(nextCommand()).toBe('cp -n network.toml network.old.toml')
   expect(nextCommand()).toBe('cp ../second/network.toml network.toml')
   app.files['network.toml'] = String(second.files['network.toml'])
   const rotated = await app.run(nextCommand())
@@ -162,7 +163,10 @@ test('an app leaves its network with its funds and data, and without the exposed
   await must(app, nextCommand())
   // The steps of `deploy` that need no cluster. The second runs as a job without a secrets key.
   await must(app, 'release prepare --change-wallet')
-  await must(checkout(committed(app)), nextCommand().replace('deploy', 'release publish'))
+  await must(
+    checkout(committed(app)),
+    nextCommand().replace('deploy --env-file .env', 'release publish'),
+  )
   expect(commands).toEqual([])
 
   await expect(inPod(oldInitdata, (client) => client.getMnemonic())).rejects.toThrow(

@@ -1,7 +1,7 @@
 /** Prints the plan of `deploy` together with its findings, so that neither repeats the other. @module */
 import type { Finding } from '../../policy/types.ts'
 import type { Approvals, Change } from '../chain/changes.ts'
-import { isStrictSince } from '../chain/confirmations.ts'
+import { isEnforced } from '../chain/confirmations.ts'
 import type { Io } from '../io.ts'
 import { describeBriefPlan } from '../release/publish/brief-plan.ts'
 import { describePlan } from '../release/publish/outcome-text.ts'
@@ -37,7 +37,8 @@ export function createPlanPrinter(
   const isDisclosed = disclose === true || flags.disclose === true
   // Earlier versions promised too much of a volume, and a log cannot tell who has read the correction.
   const isKnownLimit = (one: Finding): boolean =>
-    isLimit(one) && (one.code !== 'PERSISTENT_VOLUME' || isStrictSince(strict, '0.10'))
+    isLimit(one) &&
+    (one.code !== 'PERSISTENT_VOLUME' || isEnforced('known-volume-limit', { strict, optIns: [] }))
   const isKnown = (one: Finding): boolean => !flags.verbose && (standing?.has ?? isKnownLimit)(one)
   const print = (findings: readonly Finding[]): void => {
     held = []

@@ -11,6 +11,7 @@ const WORDS = { field: 'a mnemonic', maxBytes: 4096 }
 type Options = SecretsFiles &
   ChainOptions & {
     to?: number
+    network?: string
     mnemonicFile?: string
     deriveMnemonic?: boolean
     keepMnemonic?: boolean
@@ -18,7 +19,10 @@ type Options = SecretsFiles &
   }
 
 export async function rotate(io: Io, options: Options): Promise<void> {
-  const rotation = await rotateKey(io, { ...options, wallet: await readWallet(io, options) })
+  const wallet = await readWallet(io, options)
+  // The words have ended standard input, so no answer can follow.
+  const ended = io.ask && options.mnemonicFile === '-' && { ask: async () => undefined }
+  const { ignoredFile, ...rotation } = await rotateKey({ ...io, ...ended }, { ...options, wallet })
   if (options.json) return io.out(JSON.stringify(rotation, null, 2))
   const { generations, exposed, volume, network } = rotation
   if (network !== undefined)
@@ -26,10 +30,8 @@ export async function rotate(io: Io, options: Options): Promise<void> {
       `The app MOVES to the network of ${printable(network.file)}, with the master public key ${network.masterPublicKey.slice(0, 16)}….`,
     )
   io.out(`${printable(options.config)}: key_generations = [${generations.join(', ')}]`)
-  if (exposed.length > 0)
-    io.out(
-      'The old key still opens these secrets on chain. Replace each at its source, then run "secrets set":',
-    )
+  const advice = ignoredFile ? '' : '. Replace each at its source, then run "secrets set"'
+  if (exposed.length > 0) io.out(`The old key still opens these secrets on chain${advice}:`)
   for (const name of exposed) io.out(`  ${printable(name)}`)
   if (network !== undefined) return printMove(io, volume)
   if (volume !== undefined)
@@ -37,7 +39,9 @@ export async function rotate(io: Io, options: Options): Promise<void> {
       `The old key still opens the disks of the volume ${volume}. Keep its generation listed until you have restored a dump into a new volume.`,
     )
   io.out(
-    'Next: "eigenx-tee deploy --change-wallet", which also replaces the pods that hold the old key.',
+    ignoredFile
+      ? `The app has NOT moved to the network of ${printable(ignoredFile)}. If the present master key has leaked, stop here: that key also opens the new generation.`
+      : 'Next: "eigenx-tee deploy --change-wallet", which also replaces the pods that hold the old key.',
   )
 }
 

@@ -195,7 +195,7 @@ until = "2020-01-31"
   expect((await project.run('init app --logs-to age1wrong')).said).toContain('--logs-to: expected')
   await follow(project, `init app --logs-to ${recipient}`)
   expect(parseToml(String(project.files['app/eigenx.release.toml']))).toMatchObject({
-    strict: '0.10',
+    strict: '0.11',
     pins: { measurements: [MEASUREMENT, current] },
     prepare: { runtime_class: 'kata-b', logs_to: [recipient], vcpus: [1, 3] },
   })
@@ -313,7 +313,7 @@ it.each([
     await follow(project, `init app --name strict-${strict}`)
     const settings = 'app/eigenx.release.toml'
     project.files[settings] = String(project.files[settings]).replace(
-      'strict = "0.10"',
+      'strict = "0.11"',
       `strict = ${strict}`,
     )
     await publish(project, 'app', 1)

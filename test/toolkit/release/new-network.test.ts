@@ -6,6 +6,12 @@ import { bytesToHex } from '../../../sdk/bytes.ts'
 import { partialSign, publicShareOf } from '../../../sdk/crypto/bls.ts'
 import * as masterKey from '../../../toolkit/chain/master-key.ts'
 import * as networks from '../../../toolkit/network/open.ts'
+import { readReleaseFolder } from '../../../toolkit/release/folder/folder.ts'
+import { planUpgrade } from '../../../toolkit/release/plan/plan.ts'
+import * as predecessors from '../../../toolkit/release/publish/predecessors.ts'
+import { makeRelease } from '../../kms/kit.ts'
+import { appOf } from '../compose/follow-kit.ts'
+import { fakeChain } from './chain-kit.ts'
 import {
   APP,
   type Checkout,
@@ -13,6 +19,7 @@ import {
   configOf,
   type Files,
   MASTER_PUBLIC_KEY,
+  readerOf,
   WORDS,
 } from './kit.ts'
 
@@ -33,7 +40,6 @@ operator_set_id = 0
 const OLD_NETWORK = NETWORK.replace(NEW_KEY, MASTER_PUBLIC_KEY)
   .replaceAll(REGISTRY, APP)
   .replace('set_id = 0', 'set_id = 3')
-const STRICT = { 'eigenx.release.toml': 'strict = "0.10"' }
 const CONFIG = `# ours\nallow_socket_get = false\n${configOf(APP)}operator_set_id = 3\n`
 
 let released: Files
@@ -44,8 +50,9 @@ beforeAll(async () => {
   expect((await app.prepare()).code).toBe(0)
   released = app.files
 })
-afterEach(() => void vi.restoreAllMocks())
+afterEach(() => void vi.restoreAllMocks().unstubAllEnvs())
 
+const MOVE = '--network network.toml'
 const moving = (files: Files = {}) => checkout({ ...released, 'network.toml': NETWORK, ...files })
 const configIn = ({ files }: Checkout, path = 'eigenx.toml') => parseEigenxToml(String(files[path]))
 
@@ -58,15 +65,18 @@ function open({ files }: Checkout, secret: bigint, name: string) {
 
 async function expectRefusal(app: Checkout, flags: string, message: string, stdin = '') {
   const before = { ...app.files }
-  const { code, said } = await app.run(`release rotate ${flags}`, stdin)
+  const { code, said } = await app.run(`release rotate ${MOVE} ${flags}`, stdin)
   expect([code > 0, said, app.files]).toEqual([true, expect.stringContaining(message), before])
 }
 
-describe('release rotate with another network.toml', () => {
+describe('release rotate --network', () => {
   it('seals to the new master key, names the exposed secrets, and keeps every other setting', async () => {
     const crLf = (text: string) => text.replaceAll('\n', '\r\n')
     const app = moving({ 'network.toml': `\ufeff${crLf(NETWORK)}`, 'eigenx.toml': crLf(CONFIG) })
-    const { text, said } = await app.run('release rotate --mnemonic-file - --json', WORDS[1])
+    const { text, said } = await app.run(
+      `release rotate ${MOVE} --mnemonic-file - --json`,
+      WORDS[1],
+    )
     expect(said).toContain('not verified on chain')
     expect(JSON.parse(text)).toEqual({
       generations: [1],
@@ -89,7 +99,7 @@ describe('release rotate with another network.toml', () => {
 
   it('keeps the exposed wallet only on request, and then names it', async () => {
     await expectRefusal(moving(), '', 'the old key opens the imported MNEMONIC')
-    const { said, text } = await moving().run('release rotate --keep-mnemonic')
+    const { said, text } = await moving().run(`release rotate ${MOVE} --keep-mnemonic`)
     expect(said).toContain('still opens MNEMONIC')
     expect(text).toMatch(/MOVES[\s\S]*TOKEN[\s\S]*BEFORE you deploy/)
   })
@@ -102,15 +112,11 @@ describe('release rotate with another network.toml', () => {
 
   it('completes after an interruption, and does not return to the old network', async () => {
     const app = moving()
-    await app.run('release rotate --derive-mnemonic')
+    await app.run(`release rotate ${MOVE} --derive-mnemonic`)
     const resumed = moving({ ...app.files, 'eigenx.toml': CONFIG })
-    await resumed.run('release rotate')
+    await resumed.run(`release rotate ${MOVE}`)
     expect(resumed.files).toEqual(app.files)
-    await expectRefusal(
-      moving({ ...app.files, ...STRICT, 'network.toml': OLD_NETWORK }),
-      '',
-      'used already',
-    )
+    await expectRefusal(moving({ ...app.files, 'network.toml': OLD_NETWORK }), '', 'used already')
   })
 
   it('moves an app without secrets that lists four generations and reads the chain itself', async () => {
@@ -119,7 +125,7 @@ describe('release rotate with another network.toml', () => {
       .replace('[chain]', '$&\nrpc_urls = ["http://127.0.0.1:1"]')
       .replace(/app_controller.*\n/, '')
     const app = checkout({ 'eigenx.toml': toml, 'network.toml': NETWORK })
-    await app.run('release rotate')
+    await app.run(`release rotate ${MOVE}`)
     expect(configIn(app)).toMatchObject({
       keyGenerations: [4],
       operators: { keyRegistrar: REGISTRY, masterPublicKey: NEW_KEY },
@@ -127,7 +133,9 @@ describe('release rotate with another network.toml', () => {
   })
 
   it.each([
-    ['another app registry', { ...STRICT, 'network.toml': NETWORK.replace(APP, REGISTRY) }],
+    ['another app registry', { 'network.toml': NETWORK.replace(APP, REGISTRY) }],
+    ['names already', { 'network.toml': OLD_NETWORK }],
+    ['cannot be read', { 'network.toml': NETWORK.slice(0, 99) }],
     ['run "network update"', { 'network.toml': NETWORK.replace(/master_.*\n/, '') }],
     [
       'cannot be edited in place',
@@ -152,14 +160,87 @@ describe('release rotate with another network.toml', () => {
     await expectRefusal(moving({ 'network.toml': text }), '--derive-mnemonic', 'certifies another')
   })
 
+  it('refuses a missing file', () => expectRefusal(checkout(released), '', 'does not exist'))
+
+  it('refuses a network that only an earlier release on chain has used', async () => {
+    const { content } = planUpgrade(
+      undefined,
+      await readReleaseFolder(readerOf(released), 'release'),
+    )
+    const app = checkout({ 'eigenx.toml': CONFIG, 'network.toml': NETWORK })
+    await app.run(`release rotate ${MOVE}`)
+    fakeChain()
+    vi.mocked(predecessors.readPredecessors).mockResolvedValue([makeRelease(content)])
+    await expectRefusal(checkout({ ...app.files, 'network.toml': OLD_NETWORK }), '', 'used already')
+  })
+
+  it('takes files of any name, whatever lies beside the app', async () => {
+    const app = checkout({
+      'prod.toml': CONFIG,
+      'prod.release.toml': 'strict = "0.11"',
+      'network.toml': OLD_NETWORK,
+      'second/new.toml': NETWORK,
+    })
+    await app.run('release rotate --config prod.toml --network second/new.toml')
+    expect(configIn(app, 'prod.toml').operators.masterPublicKey).toBe(NEW_KEY)
+  })
+})
+
+describe('release rotate without --network, beside another network’s file', () => {
+  const BLOCKED = NETWORK.replace(APP, REGISTRY)
+  const SCRIPT = null
+
+  it.each([
+    ['0.11', SCRIPT, '', 'stops', NETWORK],
+    ['0.11', 'yes', '', 'stops', NETWORK],
+    ['0.10', '', '', 'stops', NETWORK],
+    ['0.10', '', ' --json', 'stops', NETWORK],
+    ['0.10', undefined, '', 'stops', NETWORK],
+    ['0.10', 'yes', ' --mnemonic-file -', 'stops', NETWORK],
+    ['0.9', 'no', '', 'stops', NETWORK],
+    ['0.9', 'yes', '', 'moves', NETWORK],
+    ['0.9', 'yes', '', 'stops', BLOCKED],
+    ['0.10', SCRIPT, ' --derive-mnemonic', 'moves', NETWORK],
+    ['0.10', SCRIPT, '', 'stops', BLOCKED],
+    ['0.9', SCRIPT, '', 'stays', NETWORK],
+    ['0.9', SCRIPT, ' --derive-mnemonic', 'stops', NETWORK],
+    ['0.9', SCRIPT, ' --keep-mnemonic', 'stops', NETWORK],
+    ['0.9', SCRIPT, ' --mnemonic-file -', 'stops', BLOCKED],
+  ])(
+    'with strict %s, the answer %j and the options "%s", it %s',
+    async (strict, answer, flags, result, network) => {
+      const app = appOf({
+        'eigenx.toml': CONFIG,
+        'eigenx.release.toml': `strict = "${strict}"`,
+        'network.toml': network,
+      })
+      const before = { ...app.files }
+      const terminal = answer === SCRIPT ? {} : { ask: async () => answer }
+      const { code, said } = await app.attempt(`release rotate${flags}`, WORDS[1], terminal)
+      expect(said).toContain(answer && result === 'moves' ? NEW_KEY : '--network')
+      if (result === 'stops') return expect([code, app.files]).toEqual([2, before])
+      const { masterPublicKey } = parseEigenxToml(app.text('eigenx.toml')).operators
+      expect([code, masterPublicKey]).toEqual([0, result === 'moves' ? NEW_KEY : MASTER_PUBLIC_KEY])
+    },
+  )
+
+  it('keeps the secrets from that network, and does not advise setting new ones', async () => {
+    const app = checkout({ 'eigenx.toml': CONFIG, 'network.toml': NETWORK })
+    await app.run('secrets set TOKEN --app-only', 'ours')
+    const { text } = await app.run('release rotate')
+    expect(open(app, OLD_SECRET, 'TOKEN')).toBe('ours')
+    expect(text).toMatch(/TOKEN.*NOT moved/s)
+    expect(text).not.toMatch(/secrets set|deploy/)
+  })
+
   it.each([
     ['eigenx.toml', undefined, OLD_NETWORK],
     ['eigenx.toml', 'another chain', NETWORK.replace('31337', '1')],
     ['eigenx.toml', 'cannot be read', NETWORK.slice(0, 99)],
     ['eigenx.toml', 'another app registry', NETWORK.replace(APP, REGISTRY)],
     ['eigenx.toml', 'no other master public key', NETWORK.replace(NEW_KEY, MASTER_PUBLIC_KEY)],
-    ['staging/eigenx.toml', 'only an eigenx.toml beside it', NETWORK],
-    ['prod.toml', 'only an eigenx.toml beside it', NETWORK],
+    ['staging/eigenx.toml', '--network', NETWORK],
+    ['prod.toml', '--network', NETWORK],
   ])('rotates %s within its network, with the warning %s', async (path, warning, network) => {
     const app = checkout({ [path]: CONFIG, 'network.toml': network })
     const { said } = await app.run(`release rotate --config ${path}`)

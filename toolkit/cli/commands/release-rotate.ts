@@ -16,6 +16,7 @@ export function addRotateCommand(release: Command, { io }: Context, chain: Chain
     .description('give the app a new key generation, and seal its secrets to it')
     .option('--config <file>', 'the pod’s eigenx.toml, which is edited', 'eigenx.toml')
     .option('--release <folder>', 'release folder', 'release')
+    .option('--network <file>', 'move the app to this network, which can then read its secrets')
     .option(...SECRETS_KEY_OPTION)
     .option(...chain.appController)
     .option(...chain.rpcUrl)
@@ -34,7 +35,7 @@ export function addRotateCommand(release: Command, { io }: Context, chain: Chain
     .addHelpText(
       'after',
       help(
-        'Reads the app’s releases, and changes local files only. Wallets, TLS keys and storage keys change with the next release; older generations stay listed, so that the app can open its data and move its funds. Replace secrets after this command, not before: until then they are sealed to the old key. If the network.toml beside eigenx.toml describes another network, the app moves there, and keeps no older generation: see docs/how-to/move-to-a-new-network.md.',
+        'Reads the app’s releases, and changes local files only. Wallets, TLS keys and storage keys change with the next release; older generations stay listed, so that the app can open its data and move its funds. Replace secrets after this command, not before: until then they are sealed to the old key. An app that moves with --network keeps no older generation: see docs/how-to/move-to-a-new-network.md.',
         '$ eigenx-tee release rotate',
       ),
     )

@@ -1,12 +1,13 @@
-/** Whether `release rotate` moves the app to the network of a changed network.toml, and its eigenx.toml there. @module */
+/** Whether `release rotate` moves the app to another network, and the app's eigenx.toml there. @module */
 
 import { basename, dirname, join } from 'node:path'
 import { type EigenxConfig, parseEigenxToml } from '../../../helper/config/eigenx-toml.ts'
 import { NETWORK_FILE, type Network } from '../../../kms/network/file.ts'
 import { givenRpcUrls } from '../../../kms/network/providers.ts'
 import { isEigenxError, unlessRefused } from '../../../sdk/errors.ts'
+import { printable } from '../../../sdk/node/printable.ts'
 import type { ChainOptions } from '../../chain/app-chain.ts'
-import { isStrictSince } from '../../chain/confirmations.ts'
+import { isEnforced } from '../../chain/confirmations.ts'
 import { describeKeyChange, type KeySource, keySourceOf } from '../../chain/release-info.ts'
 import { type Io, readIfThere, UsageError } from '../../io.ts'
 import { parseNetworkFile } from '../../network/file-text.ts'
@@ -17,14 +18,22 @@ import {
   withNetworkChain,
 } from '../../network/open.ts'
 import { warnUser } from '../../notices.ts'
+import type { NewWallet } from '../../secrets/edit.ts'
 import { readSettings, settingsPath } from '../../settings/settings.ts'
 import { setTomlValue } from '../../toml-edit.ts'
 import { findForeignSettings } from '../prepare/network-pins.ts'
 
 export const MOVE_GUIDE = 'docs/how-to/move-to-a-new-network.md'
+const HOW_TO_MOVE = `To move the app, pass --network FILE: see ${MOVE_GUIDE}`
 const FILE_NAME = 'network.toml'
 
-export type Move = { file: string; masterPublicKey: string; toml: string }
+type Move = Pins & { file: string; toml: string }
+/** Empty for an ordinary rotation. */
+type Course = {
+  move?: Move
+  /** Another network's file, although the app stays. The user may have meant to leave a leaked master key. */
+  ignoredFile?: string
+}
 
 type App = {
   config: EigenxConfig
@@ -33,37 +42,96 @@ type App = {
   /** Where the app's releases got their keys. */
   usedKeys: readonly KeySource[]
 }
-type Options = ChainOptions & { config: string }
+type Options = ChainOptions & {
+  config: string
+  network?: string | undefined
+  wallet?: NewWallet | undefined
+}
 type Pins = Pick<SetFacts, 'masterPublicKey' | 'bootstrapUrls'>
 
 type Found = { file: string; network: Network }
 /** `obstacle` says why the app cannot move to the file's network. */
 type Blocked = { file: string; obstacle: string }
 
-/**
- * Only the network.toml beside an eigenx.toml moves an app. Any other pair of files may belong to two apps.
- * @returns `undefined` if the app stays on its network.
- * @throws UsageError; EigenxError
- */
-export async function planMove(io: Io, app: App, options: Options): Promise<Move | undefined> {
+/** @throws UsageError; EigenxError */
+export async function planMove(io: Io, app: App, options: Options): Promise<Course> {
+  if (options.network !== undefined)
+    return { move: await moveOnRequest(io, app, options.network, options) }
   const folder = dirname(options.config)
   const beside = join(folder, FILE_NAME)
   for (const file of new Set([beside, FILE_NAME, join(folder, '..', FILE_NAME)])) {
     const found = await readOtherNetwork(io, file, app, options)
     if (found === undefined) continue
+    // Any other pair of files may belong to two apps.
     const isOwn = file === beside && basename(options.config) === 'eigenx.toml'
-    if (isOwn && 'network' in found) return moveTo(io, app, found, options)
-    const cause = `${file} ${'obstacle' in found ? found.obstacle : 'describes another network, but moves only an eigenx.toml beside it'}`
-    const settings = isOwn ? await readSettings(io, settingsPath(options.config)) : undefined
-    if (isStrictSince(settings?.strict, '0.10'))
-      throw new UsageError(
-        `${cause}. Nothing was changed. To rotate within the app's network, put that network's file there. To move, see ${MOVE_GUIDE}`,
-      )
-    warnUser(io, `the app STAYS on its network, because ${cause}. To move, see ${MOVE_GUIDE}.`)
-    break
+    return isOwn ? decideWithoutRequest(io, app, found, options) : stay(io, found)
   }
-  return undefined
+  return {}
 }
+
+async function moveOnRequest(io: Io, app: App, file: string, options: Options): Promise<Move> {
+  const found = await readOtherNetwork(io, file, app, options)
+  if (found && 'network' in found) return moveTo(io, app, found, options)
+  const obstacle =
+    found?.obstacle ??
+    ((await readIfThere(io, file, NETWORK_FILE)) === undefined
+      ? 'does not exist'
+      : `describes the network that ${options.config} names already`)
+  throw new UsageError(`--network: ${file} ${obstacle}. Nothing was changed. See ${MOVE_GUIDE}`)
+}
+
+/**
+ * Anybody who can commit can replace network.toml, and its network could then read every secret. But
+ * a user who means to move, and stays, would seal new secrets to a leaked master key.
+ */
+async function decideWithoutRequest(
+  io: Io,
+  app: App,
+  found: Found | Blocked,
+  options: Options,
+): Promise<Course> {
+  const { strict } = await readSettings(io, settingsPath(options.config))
+  const refusal = new UsageError(
+    `${describeFile(found)}. Nothing was changed. To rotate within the app's network, put that network's file there. ${HOW_TO_MOVE}`,
+  )
+  if (isEnforced('move-by-option', { strict, optIns: [] })) throw refusal
+  if (io.ask === undefined && !isEnforced('move-by-file', { strict, optIns: [] })) {
+    // With such an option, a script of 0.9.0 means to stay, and one from the guide of 0.10.0 means to move.
+    if (options.wallet !== undefined) throw refusal
+    return stay(io, found)
+  }
+  if ('obstacle' in found) throw refusal
+  const move = await moveTo(io, app, found, options)
+  if (io.ask === undefined)
+    warnUser(
+      io,
+      `${describeFile(found)}, which gets the app's secrets. If you did not mean to move, do not commit or deploy the changed files. Ask for a move with --network FILE, and write strict = "0.11" in eigenx.release.toml to require that option.`,
+    )
+  else if (!(await confirmMove(io, found, move))) throw refusal
+  return { move }
+}
+
+async function confirmMove(io: Io, { file, network }: Found, move: Move): Promise<boolean> {
+  const { avs, operatorSetId } = network.config.contracts
+  const lines = [
+    `${file} describes another network:`,
+    `  operator set       ${operatorSetId} of the AVS ${avs}`,
+    `  master public key  ${move.masterPublicKey}`,
+    `  URLs               ${move.bootstrapUrls.join(', ')}`,
+    'After a move, that network can read every secret of the app.',
+  ]
+  for (const line of lines) io.out(printable(line))
+  const answer = await io.ask?.('Type "yes" to move the app, or press Enter to change nothing: ')
+  return /^y(?:es)?$/i.test(answer?.trim() ?? '')
+}
+
+function stay(io: Io, found: Found | Blocked): Course {
+  warnUser(io, `the app STAYS on its network. ${describeFile(found)}. ${HOW_TO_MOVE}.`)
+  return { ignoredFile: found.file }
+}
+
+const describeFile = (found: Found | Blocked): string =>
+  `${found.file} ${'obstacle' in found ? found.obstacle : 'describes another network'}`
 
 async function moveTo(io: Io, app: App, found: Found, options: Options): Promise<Move> {
   const { file, network } = found
@@ -73,7 +141,7 @@ async function moveTo(io: Io, app: App, found: Found, options: Options): Promise
   const obstacle = findObstacle({ ...network, masterPublicKey }, app, options)
   if (obstacle !== undefined) throw new UsageError(`${file} ${obstacle}. Nothing was changed`)
   const toml = withOperators(app, network, pins)
-  if (toml !== undefined) return { file, masterPublicKey, toml }
+  if (toml !== undefined) return { ...pins, file, toml }
   throw new UsageError(
     `${file} describes another network, but ${options.config} cannot be edited in place: it needs an [operators] header above all operator settings, and no kms_url`,
   )

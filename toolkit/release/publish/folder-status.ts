@@ -3,6 +3,7 @@
 import type { ReleaseContent } from '../../../sdk/chain/app-releases.ts'
 import type { Address } from '../../../sdk/chain/types.ts'
 import { type AppChain, type ChainOptions, withAppChain } from '../../chain/app-chain.ts'
+import { isEnforced } from '../../chain/confirmations.ts'
 import { isSame, parseReleaseInfo, workloadId } from '../../chain/release-info.ts'
 import {
   describeWait,
@@ -45,7 +46,7 @@ export type FolderStatus = StatusInput & {
   isServed: boolean
   bootstrap: readonly ProbedUrl[]
   service: KeyService
-  /** The setting of eigenx.release.toml. */
+  /** Whether `--check` fails if the operators do not confirm the release. */
   strict: boolean
   waitsFor: string
 }
@@ -79,7 +80,7 @@ export async function readStatus(
       isServed: 'release' in served && isSame(served.release, content),
       bootstrap,
       service: await readKeyService(config, query, options),
-      strict: strict !== undefined,
+      strict: isEnforced('confirmed-status', { strict, optIns: [] }),
       waitsFor: await describeWait(chain, releases),
     }
   })
