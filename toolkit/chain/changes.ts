@@ -10,6 +10,9 @@ import {
 } from './confirmations.ts'
 import { pinName } from './pins.ts'
 
+/** A setting of the initdata, in the tree of release/plan/pod-settings.ts. */
+export type SettingPath = readonly string[]
+
 export type Change = {
   subject:
     | 'app'
@@ -30,7 +33,9 @@ export type Change = {
   action: 'add' | 'remove' | 'change' | 'unknown'
   name?: string
   detail?: string
-  /** Of a changed initdata pin, if both sides are known: the changed settings that have no line. */
+  /** The settings whose differences this line shows. */
+  shows?: readonly SettingPath[]
+  /** Of a changed initdata pin, if both sides are known: a text for each difference that no line shows. */
   otherSettings?: readonly string[]
   /** The flag without which this change is refused. Set both fields with `needs`. */
   requires?: string

@@ -109,10 +109,10 @@ test('a change without a line of its own is named, also beside a new image', asy
   app.edit('compose.yaml', 'ports:', 'working_dir: /other\n    ports:')
   app.edit('eigenx.toml', '127.0.0.1:1', '127.0.0.1:2')
   const command = `${DEPLOY} --image ${imageOf('app:1.1', 'cc')}`
-  expect(await app.run(`${command} --dry-run`)).toContain(
-    '(changes eigenx.toml#operators, app.cwd)',
-  )
-  expect(await app.run(command)).toContain('~ pod      eigenx.toml#operators, app.cwd  (public)')
+  const lines =
+    /~ pod +app: working directory \/ -> \/other.*\n +~ pod +eigenx.toml: operators.bootstrap_urls changes/
+  expect(await app.run(`${command} --dry-run`)).toMatch(lines)
+  expect(await app.run(command)).toMatch(lines)
 })
 
 test('an import names a skipped phrase, and prints no YAML to paste', async () => {

@@ -166,6 +166,16 @@ it('--convert-volumes still makes a block claim on kata-qemu-coco-dev', async ()
   expect(objects.map((one) => `${one.kind}/${one.metadata.name}`)).toEqual(['StatefulSet/web'])
 })
 
+it.each([
+  ['another container keeps that path', ['/data', '/data'], ['/data', '/date']],
+  ['two containers swap their paths', ['/data', '/b'], ['/b', '/data']],
+])('the plan says that a container loses a path, although %s', async (_, old, next) => {
+  const folderOf = async ([first = '', second = '']: string[]) =>
+    (await prepare(set([box('app', mount(first)), box('backup', mount(second))]))).folder
+  const { text } = plan(await folderOf(next), plan(await folderOf(old)).release)
+  expect(text).toContain('only files below the new paths last')
+})
+
 describe('no line says that a lasting folder is lost', () => {
   it('in the plan, when a new container mounts the volume at another path', async () => {
     const { release } = plan((await prepare(set([APP]))).folder)

@@ -5,6 +5,7 @@ import { pathInContainer, readGuardTable } from '../../../policy/guard-table.ts'
 import type { Finding, Initdata } from '../../../policy/types.ts'
 import { parseVariable } from '../../assessment/variables.ts'
 import { toWorkload } from '../../assessment/workload.ts'
+import type { SettingPath } from '../../chain/changes.ts'
 import type { FileContents } from '../../chain/disclosed-files.ts'
 import { findCredential } from '../../secrets/detector.ts'
 import { withoutMnemonicLine } from '../../secrets/mnemonic-line.ts'
@@ -18,6 +19,8 @@ export type PlainValue = {
   name: string
   /** For a file, its hash. */
   value: string
+  /** What a plan's line with this value shows. */
+  settings: readonly SettingPath[]
   /** The value only names a secret. */
   isSealed?: boolean
   /** Present if it looks like a credential, which no command prints: the confirmation that discloses it. */
@@ -40,23 +43,40 @@ function wasDetected({ subject, variable = '', text }: PlainText): boolean {
   return EARLIER_URL.test(text) || (EARLIER_NAME.test(variable) && !EARLIER_PUBLIC.test(variable))
 }
 
-function describeVariable(prefix: string, item: string, suffix = ''): PlainText {
+function describeVariable(
+  container: string,
+  field: 'env' | 'overridden_env',
+  item: string,
+): PlainText {
   const { name: variable, value, isSealed } = parseVariable(item)
-  const name = `${prefix}.env.${variable}${suffix}`
-  return { subject: 'variable', name, value, isSealed, variable, text: value }
+  const name = `${container}.env.${variable}${field === 'env' ? '' : ' (overridden)'}`
+  const fields = isSealed ? [field, 'sealed'] : [field]
+  const settings = fields.map((one) => ['containers', container, one, variable])
+  return { subject: 'variable', name, value, settings, isSealed, variable, text: value }
 }
 
-const describeCommand = (name: string, words: readonly string[]): PlainText => ({
+const describeCommand = (
+  name: string,
+  words: readonly string[],
+  setting: SettingPath,
+): PlainText => ({
   subject: 'command',
   name,
   value: JSON.stringify(words),
+  settings: [setting],
   text: words.join(' '),
 })
 
-const describeFile = (name: string, sha256: string, text: string): PlainText => ({
+const describeFile = (
+  name: string,
+  sha256: string,
+  text: string,
+  settings: readonly SettingPath[] = [],
+): PlainText => ({
   subject: 'file',
   name,
   value: `sha256:${sha256.slice(0, 12)}…`,
+  settings,
   text,
 })
 
@@ -65,23 +85,29 @@ export function listContainerTexts(initdata: Initdata, files: FileContents): Pla
   const table = readGuardTable(initdata.data)
   return toWorkload(initdata).containers.flatMap(
     ({ name, args, exec, env, overridden_env = [] }) => [
-      describeCommand(name, args),
-      ...exec.map((words, index) => describeCommand(`${name}.exec[${index}]`, words)),
-      ...env.map((item) => describeVariable(name, item)),
+      describeCommand(name, args, ['containers', name, 'args']),
+      ...exec.map((words, index) =>
+        describeCommand(`${name}.exec[${index}]`, words, ['containers', name, 'exec', `${index}`]),
+      ),
+      ...env.map((item) => describeVariable(name, 'env', item)),
       // The runtime sends the image's value too, so the policy lists it.
-      ...overridden_env.map((item) => describeVariable(name, item, ' (overridden)')),
+      ...overridden_env.map((item) => describeVariable(name, 'overridden_env', item)),
       ...(table?.get(name)?.mounts ?? []).flatMap((mount) =>
         mount.files.map((file): PlainText => {
           const path = `${name}:${pathInContainer(mount, file)}`
+          const at = ['containers', name, 'mounts', mount.destination, 'files', file.path]
           return 'secret' in file
             ? {
                 subject: 'file',
                 name: path,
                 value: `sealed.${file.secret}`,
+                settings: [[...at, 'secret']],
                 isSealed: true,
                 text: '',
               }
-            : describeFile(path, file.sha256, files.get(file.sha256)?.toString('latin1') ?? '')
+            : describeFile(path, file.sha256, files.get(file.sha256)?.toString('latin1') ?? '', [
+                [...at, 'sha256'],
+              ])
         }),
       ),
     ],

@@ -40,11 +40,8 @@ export async function diffInitdata(
     await readInput(io, join(folder, 'initdata.toml'), DOCUMENT),
     Buffer.from(toml),
   ]
-  return next.equals(old) ? undefined : diffDocuments(old, next)
+  return next.equals(old) ? undefined : compare(linesOf(old), linesOf(next))
 }
-
-export const diffDocuments = (old: Uint8Array, next: Uint8Array): DiffLine[] =>
-  compare(linesOf(old), linesOf(next))
 
 function compare(old?: Set<string>, next?: Set<string>): DiffLine[] {
   const only = (

@@ -1,51 +1,198 @@
-/** Names the changes of the initdata that have no line of their own in a plan. Pure. @module */
+/**
+ * The plan's lines for the differences of the initdata that no other line shows. The tables here only
+ * choose words: a setting that they lack appears under its own name. Pure.
+ * @module
+ */
 import { isDeepStrictEqual } from 'node:util'
-import { GUARD_TABLE } from '../../../policy/container-guard.ts'
-import { readHelperConfig } from '../../../policy/judge/helper-config.ts'
-import { asRecord } from '../../../policy/prepare/resources.ts'
-import type { Initdata } from '../../../policy/types.ts'
-import { diffDocuments } from './diff.ts'
+import { planCapabilities } from '../../../policy/prepare/capabilities.ts'
+import type { SettingPath } from '../../chain/changes.ts'
+import { findCredential } from '../../secrets/detector.ts'
+import type { Difference } from './pod-settings.ts'
 
-const CONFIG = 'eigenx.toml'
-const CONTAINER_FIELD = /^policy\.containers\[([^\]]+)\]\.(\w+)/
-/** The plan has lines for these. */
-const LISTED_OF_CONTAINER = [
-  'image',
-  'qualified_image',
-  'image_digest',
-  'args',
-  'env',
-  'overridden_env',
-  'exec',
-]
-const LISTED_OF_GUARD = ['containers', 'open_ports', 'helper_access', 'logs_to']
+/** By a setting's path in its mount, its container or the pod; or by the first step of that path. */
+const LABELS: ReadonlyMap<string, string> = new Map(
+  Object.entries({
+    args: 'command',
+    exec: 'probe or hook',
+    env: 'variable',
+    overridden_env: 'the image’s variable',
+    open_env: 'variables from the host',
+    env_shapes: 'form of the host’s variable',
+    sealed: 'sealed variable',
+    filled: 'secrets inside',
+    cwd: 'working directory',
+    'user.uid': 'user',
+    'user.gid': 'group',
+    'user.additional_gids': 'groups',
+    kind: 'source',
+    sub_path: 'folder',
+    uid: 'owner',
+    files: 'file',
+    order: 'order of the containers',
+    rules: 'the rule set of the agent policy',
+    config: 'eigenx.toml:',
+    comments: 'eigenx.toml: a comment',
+    unused: 'eigenx.toml: an entry of no container',
+    'volume.uid': 'owner of the volume',
+    'volume.gid': 'group of the volume',
+    'volume.create': 'volume_create',
+    'guard.hosts': 'host aliases',
+    'guard.logs_to': 'logs_to',
+    'policy.image_swap': 'allow_image_swap',
+    'policy.env_patterns': 'variables from the cluster',
+    'policy.request_defaults.ReadStreamRequest': 'allow_logs',
+  }),
+)
+/** What a setting says when it becomes false, and when it becomes true. */
+const SWITCHES: ReadonlyMap<string, readonly [string, string]> = new Map([
+  ['read_only', ['becomes writable', 'becomes read-only']],
+  ['readonly_root', ['root file system becomes writable', 'root file system becomes read-only']],
+  ['no_new_privileges', ['may gain privileges', 'may not gain privileges']],
+  ['isGuarded', ['the container guard is no longer required', 'the container guard is required']],
+  [
+    'policy.shared_scratch',
+    [
+      'no emptyDir lies where the guest unseals files',
+      'an emptyDir may lie where the guest unseals files',
+    ],
+  ],
+  ['isMarked', ['loses guarded start', 'gets guarded start']],
+])
+const SOURCES: ReadonlyMap<unknown, string> = new Map([
+  ['persistent', 'the persistent volume'],
+  ['scratch', 'an emptyDir'],
+  ['image_volume', 'the image’s VOLUME'],
+  ['file', 'a file of the host'],
+  ['files', 'files of the host'],
+])
+/** What a new container, mount or file has if the manifest says nothing, by the setting's last step. */
+const DEFAULTS: ReadonlyMap<unknown, unknown> = new Map(
+  Object.entries({
+    stage: 'main',
+    cwd: '/',
+    isMarked: true,
+    no_new_privileges: false,
+    readonly_root: false,
+    group: 0,
+    mode: 0o644,
+  }),
+)
+const DEFAULT_CAPABILITIES = planCapabilities({ name: '', image: '' }, false, () => {}).granted
+/** Free text, in which the detector could miss a credential. */
+const FREE_TEXT: readonly unknown[] = ['args', 'exec', 'env', 'overridden_env', 'comments', 'files']
 
-/** @returns Names such as `app.user` and `eigenx.toml#operators`. */
-export function listOtherSettings(before: Initdata, after: Initdata): string[] {
-  const paths = new Set(diffDocuments(before.toml, after.toml).map(({ path }) => path))
-  const names = [...paths].flatMap((path) => {
-    if (path === CONFIG) return compareConfigs(before, after)
-    const [, container, field = ''] = CONTAINER_FIELD.exec(path) ?? []
-    if (container === undefined) return path
-    if (paths.has(`policy.containers[${container}].name`)) return `the container ${container}`
-    return LISTED_OF_CONTAINER.includes(field) ? [] : `${container}.${field}`
-  })
-  return [...new Set(names)]
+/** @returns Lines such as `db: /data becomes writable`. */
+export function describeDifferences(differences: readonly Difference[]): string[] {
+  const { groups, others } = groupBelow('containers', differences)
+  return [
+    ...[...groups].flatMap(([name, own]) =>
+      describeContainer(own).map((text) => `${name}: ${text}`),
+    ),
+    ...others.map(describe),
+  ]
 }
 
-function compareConfigs(before: Initdata, after: Initdata): string[] {
-  const [old, next] = [readHelperConfig(before.data), readHelperConfig(after.data)]
-  const isListed = (key: string): boolean =>
-    key === GUARD_TABLE &&
-    listChangedKeys(old[key], next[key]).every((one) => LISTED_OF_GUARD.includes(one))
-  const keys = listChangedKeys(old, next)
-  // Disclosure also publishes a comment.
-  return keys.length === 0
-    ? [CONFIG]
-    : keys.flatMap((key) => (isListed(key) ? [] : `${CONFIG}#${key}`))
+function describeContainer(differences: readonly Difference[]): string[] {
+  const { groups, others } = groupBelow('mounts', differences)
+  const name = others.find(({ path }) => path[0] === 'name')
+  if (name && name.next === undefined) return ['the container is removed']
+  return [
+    ...(name ? [`new container (${listNew(others, name)})`] : others.map(describe)),
+    ...[...groups].flatMap(([path, own]) => describeMount(path, own)),
+  ]
 }
 
-function listChangedKeys(before: unknown, after: unknown): string[] {
-  const [old, next] = [asRecord(before), asRecord(after)]
-  return Object.keys({ ...old, ...next }).filter((key) => !isDeepStrictEqual(old[key], next[key]))
+function describeMount(at: string, differences: readonly Difference[]): string[] {
+  const destination = differences.find(({ path }) => path[0] === 'destination')
+  if (destination === undefined)
+    return differences.filter((one) => !isDefault(one)).map((one) => `${at} ${describe(one)}`)
+  if (destination.next === undefined) return [`${at} is no longer mounted`]
+  return [`${at} is mounted (${listNew(differences, destination)})`]
+}
+
+/** Groups the differences below `key` by their next step, and takes both steps from their paths. */
+function groupBelow(
+  key: string,
+  differences: readonly Difference[],
+): { groups: Map<string, Difference[]>; others: Difference[] } {
+  const groups = new Map<string, Difference[]>()
+  const others: Difference[] = []
+  for (const one of differences) {
+    const [first, name, ...path] = one.path
+    if (first !== key || name === undefined) others.push(one)
+    else groups.set(name, [...(groups.get(name) ?? []), { ...one, path }])
+  }
+  return { groups, others }
+}
+
+/** Only a part that is added or removed as a whole has its defaults left out. */
+function isDefault({ path, old, next }: Difference): boolean {
+  if (old !== undefined && next !== undefined) return false
+  if (path[0] === 'capabilities' && Array.isArray(next))
+    return next.every((one) => DEFAULT_CAPABILITIES.includes(one))
+  return isDeepStrictEqual(old ?? next, DEFAULTS.get(path.at(-1)) ?? [])
+}
+
+const listNew = (settings: readonly Difference[], name: Difference): string =>
+  settings
+    .filter((one) => one !== name && !isDefault(one))
+    .map(
+      ({ path, next }) =>
+        describeSwitch(path, next)?.replace('becomes ', '') ??
+        `${labelOf(path)} ${show(path, next) ?? '…'}`,
+    )
+    .join('; ')
+
+function describe({ path, old, next }: Difference): string {
+  const switched = describeSwitch(path, next)
+  if (switched !== undefined) return switched
+  const [from, to] = [show(path, old), show(path, next)]
+  if (from === undefined || to === undefined || from === to) return `${labelOf(path)} changes`
+  return `${labelOf(path)} ${describeItems({ path, old, next }) ?? `${from} -> ${to}`}`
+}
+
+/** For a list that keeps some items in their order: only the others, as in `- CAP_KILL + CAP_LEASE`. */
+function describeItems({ path, old, next }: Difference): string | undefined {
+  if (!Array.isArray(old) || !Array.isArray(next) || path[0] === 'order') return undefined
+  const kept = old.filter((one) => next.includes(one))
+  if (
+    kept.length === 0 ||
+    !isDeepStrictEqual(
+      kept,
+      next.filter((one) => old.includes(one)),
+    )
+  )
+    return undefined
+  const others = (sign: string, list: readonly unknown[]): string[] =>
+    list.flatMap((one) => (kept.includes(one) ? [] : `${sign} ${show(path, one)}`))
+  return [...others('-', old), ...others('+', next)].join(' ')
+}
+
+const describeSwitch = (path: SettingPath, value: unknown): string | undefined =>
+  SWITCHES.get(path.join('.'))?.[Number(value === true)]
+
+function labelOf(path: SettingPath): string {
+  const [first = '', ...rest] = path
+  const below = rest.filter(Boolean).join(first === 'config' ? '.' : ' ')
+  return LABELS.get(path.join('.')) ?? `${LABELS.get(first) ?? first} ${below}`.trimEnd()
+}
+
+/** @returns `undefined` for a value that the plan does not print. */
+function show(path: SettingPath, value: unknown): string | undefined {
+  const name = path.at(-1) ?? ''
+  if (value === undefined) return '(none)'
+  if (typeof value === 'number') return value.toString(name === 'mode' ? 8 : 10)
+  if (Array.isArray(value)) {
+    const items = value.map((one) => show(path, one))
+    return items.includes(undefined) ? undefined : items.join(', ') || '(none)'
+  }
+  if (typeof value === 'object' || FREE_TEXT.includes(path[0])) return undefined
+  const text = String(value)
+  // An RPC provider's URL can have an API key in any part.
+  if (text.includes('://') || findCredential(path[0] === 'config' ? name : '', text))
+    return undefined
+  return (
+    (name === 'kind' && SOURCES.get(text)) ||
+    text.replace(/\b[0-9a-f]{56,256}([0-9a-f]{8})\b/g, '…$1')
+  )
 }

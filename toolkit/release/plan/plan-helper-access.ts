@@ -25,7 +25,9 @@ export function compareHelperAccess(
   if (before === undefined)
     return [{ subject: 'host', action: 'add', detail: `${HELPER_ACCESS} ${has}.` }]
   const detail = `${HELPER_ACCESS} ${has} (before: ${had}).`
-  const change: Change = { subject: 'host', action: 'change', detail }
+  // Without the folder, the line only counts the containers.
+  const shows = folder ? [['guard', 'helper_access']] : []
+  const change: Change = { subject: 'host', action: 'change', detail, shows }
   if (next !== undefined || folder === undefined) return [change]
   return [{ ...change, detail: `${detail} ${REMEDY}`, ...needs('lost-option', 'helper-access') }]
 }

@@ -17,9 +17,11 @@ import { DISCLOSED_FILES, DISCLOSURE, declaredEnv } from '../../chain/release-in
 import { findCredential } from '../../secrets/detector.ts'
 import type { Settings } from '../folder/base.ts'
 import { listPlainValues, type PlainValue } from '../folder/plain-values.ts'
-import { listOtherSettings } from './other-settings.ts'
+import { describeDifferences } from './other-settings.ts'
 import type { Plan } from './plan.ts'
 import { compareSidecars, warnOfPlainPorts } from './plan-https.ts'
+import { listShownImages } from './plan-images.ts'
+import { listDifferences } from './pod-settings.ts'
 
 export const PUBLIC_MARK = '  (public)'
 const HIDDEN = '[looks like a credential]'
@@ -48,10 +50,6 @@ export function explainPod(
   ]
   const isGuarded = after !== undefined && readGuardTable(after.data) !== undefined
   const named = changes.map((change): Change => {
-    if (change.name === PIN_KEYS.initdata && before && after) {
-      const otherSettings = unlessRefused(() => listOtherSettings(before, after))
-      return { ...change, ...(otherSettings && { otherSettings }) }
-    }
     const { detail, ...rest } = change
     const credential = findPublicCredential(change, content)
     if (credential) return { ...rest, detail: `${HIDDEN}${PUBLIC_MARK}`, ...needs(credential) }
@@ -77,7 +75,19 @@ export function explainPod(
         ? []
         : describeIncomparable(next)
   const sidecar = before || recorded || !current ? compareSidecars(before, after, recorded) : []
-  return { content, changes: [...named, ...sidecar, ...warnOfPlainPorts(after), ...values] }
+  const lines = [...named, ...sidecar, ...warnOfPlainPorts(after), ...values]
+  return { content, changes: before ? withOtherSettings(lines, before, after) : lines }
+}
+
+/** Completes the plan: the line of the initdata's hash gets every difference that no line shows. */
+function withOtherSettings(lines: readonly Change[], before: Initdata, after: Initdata): Change[] {
+  const shown = [
+    ...lines.flatMap(({ shows = [] }) => shows),
+    ...listShownImages(before, after, lines),
+  ]
+  const otherSettings = describeDifferences(listDifferences(before, after, shown))
+  const pin = lines.find(({ subject, name }) => subject === 'pin' && name === PIN_KEYS.initdata)
+  return lines.map((one) => (one === pin ? { ...one, otherSettings } : one))
 }
 
 /** A line about an entry of `[public_env]`, which every release publishes. */
@@ -119,13 +129,21 @@ function compareValues(
     if (isSealed ? isSame || before.length === 0 : isSame && !becomesPublic) return []
     const values = (old === undefined || isSame ? [next] : [old, next]).map(show).join(' -> ')
     const detail = isPublic && !isSealed ? `${values}${PUBLIC_MARK}` : values
-    const change: Change = { subject, action: old ? 'change' : 'add', name, detail }
+    const shows = [...(old?.settings ?? []), ...next.settings]
+    const change: Change = { subject, action: old ? 'change' : 'add', name, detail, shows }
     return [isPublic && next.credential ? { ...change, ...needs(next.credential) } : change]
   })
   const removed = before.filter(({ name }) => !kept.has(name))
   return [
     ...changes,
-    ...removed.map(({ subject, name }): Change => ({ subject, action: 'remove', name })),
+    ...removed.map(
+      ({ subject, name, settings }): Change => ({
+        subject,
+        action: 'remove',
+        name,
+        shows: settings,
+      }),
+    ),
   ]
 }
 

@@ -21,7 +21,12 @@ export function comparePorts(
   if (before === undefined)
     return [{ subject: 'host', action: 'add', detail: `${OPEN_PORTS} ${has}.` }]
   const detail = `${OPEN_PORTS} ${has} (before: ${had}).`
-  const change: Change = { subject: 'host', action: 'change', detail }
+  const change: Change = {
+    subject: 'host',
+    action: 'change',
+    detail,
+    shows: [['guard', 'open_ports']],
+  }
   if (next !== undefined || folder === undefined) return [change]
   const remedy =
     'To keep the other ports closed, write declared_ports_only = true under [prepare] in eigenx.release.toml.'

@@ -109,38 +109,49 @@ export function compareVolumes(
     changes.push(
       note(`existing disks keep key generation ${kept.join(' or ')}; to rotate, dump and restore`),
     )
-  if (old.paths !== next.paths) changes.push(note(describePaths(old, next)))
+  if (old.paths !== next.paths || !eachContainer(old, next, keepsPaths))
+    changes.push(note(describePaths(old, next)))
   if (old.owner !== next.owner)
     changes.push(note(`${old.owner} -> ${next.owner} as owner; existing files keep their owner`))
   return changes
 }
 
-/** A path that is gone may lie inside another mount, which the record's fingerprints cannot show. */
-function describePaths(from: VolumeRecord, to: VolumeRecord): string {
-  const [old, next] = [from, to].map(
-    ({ mounts }) => mounts && new Set(Object.values(mounts).flatMap(Object.keys)),
+/** One container's folders, by path. */
+type Mounts = Readonly<Record<string, string>>
+
+const keepsPaths = (before: Mounts, after: Mounts): boolean =>
+  Object.keys(before).every((path) => path in after)
+
+const keepsFolders = (before: Mounts, after: Mounts): boolean =>
+  Object.entries(before).every(
+    ([path, folder]) => (after[path] ?? folder) === folder && Object.values(after).includes(folder),
   )
-  return old && next && [...old].every((path) => next.has(path))
+
+/** A container that is gone may have any of the new names, so the condition must hold for each of them. */
+function eachContainer(
+  { mounts: old = {} }: VolumeRecord,
+  { mounts: next = {} }: VolumeRecord,
+  holds: (before: Mounts, after: Mounts) => boolean,
+): boolean {
+  const added = Object.entries(next).flatMap(([container, own]) => (container in old ? [] : [own]))
+  return Object.entries(old).every(([container, before]) =>
+    (next[container] ? [next[container]] : added).every((after) => holds(before, after)),
+  )
+}
+
+/** A path that is gone may lie inside another mount, which the record's fingerprints cannot show. */
+function describePaths({ mounts: old }: VolumeRecord, { mounts: next }: VolumeRecord): string {
+  return old && Object.entries(old).every(([name, own]) => keepsPaths(own, next?.[name] ?? {}))
     ? 'its mounts change; every earlier path stays on the volume'
     : 'its mount paths change; only files below the new paths last'
 }
 
 /** Whether a container no longer mounts one of its folders, or finds another folder at a path. */
 function losesFolder(from: VolumeRecord, to: VolumeRecord): boolean {
-  const [old, next] = [from.mounts, to.mounts]
   // A release without that record has no subPath.
-  if (old === undefined || next === undefined) return (from.folders ?? to.folders) !== undefined
-  const added = Object.entries(next).flatMap(([container, own]) => (container in old ? [] : [own]))
-  return Object.entries(old).some(([container, before]) => {
-    // A container that is gone may have any of the new names, so each of them must have its folders.
-    const successors = next[container] ? [next[container]] : added
-    const keepsFolders = (after: Record<string, string>): boolean =>
-      Object.entries(before).every(
-        ([path, folder]) =>
-          (after[path] ?? folder) === folder && Object.values(after).includes(folder),
-      )
-    return !successors.every(keepsFolders)
-  })
+  if (from.mounts === undefined || to.mounts === undefined)
+    return (from.folders ?? to.folders) !== undefined
+  return !eachContainer(from, to, keepsFolders)
 }
 
 const describeOtherServer = (old: VolumeRecord, next: VolumeRecord): string =>

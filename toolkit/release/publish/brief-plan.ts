@@ -4,16 +4,18 @@
  * @module
  */
 import { finding, quote } from '../../../policy/findings.ts'
+import { PIN_KEYS } from '../../../policy/judge/release.ts'
 import { DEFAULT_PATH } from '../../../policy/prepare/environment.ts'
 import { CDI_VARIABLE, VOLUME_CDI_KIND } from '../../../policy/volume-device.ts'
 import type { Approvals } from '../../chain/changes.ts'
+import { pinItems } from '../../chain/pins.ts'
 import { DISCLOSURE } from '../../chain/release-info.ts'
 import { shorten } from '../../terminal.ts'
 import { HELPER_ACCESS } from '../plan/plan-helper-access.ts'
 import { PUBLIC_MARK } from '../plan/plan-pod.ts'
 import { OPEN_PORTS } from '../plan/plan-ports.ts'
 import { DERIVED_WALLET } from '../plan/plan-secrets.ts'
-import { describePlan, type PlanLine } from './outcome-text.ts'
+import { describePlan, listPodLines, type PlanLine } from './outcome-text.ts'
 
 /** Every pod of `init` has these. */
 const DEFAULT_ACCESS = ['hostname', 'kubernetes_links'].map(
@@ -25,6 +27,12 @@ const FIRST_UNDISCLOSED =
   'Plan. Public for ever: images, pins, [public_env] and the names of secrets (--verbose shows more).'
 /** Other subjects come first. What the host may do comes last, beside the warnings. */
 const ORDER = ['image', 'command', 'variable', 'file', 'secret', 'volume', 'access', 'host']
+const NOT_COMPARED: PlanLine = {
+  subject: 'pod',
+  action: 'unknown',
+  detail:
+    'may have changes that this plan lacks. To see them, get the current release’s folder from git, and run "release diff old/ release/".',
+}
 const TAG = /:([^:/]+)$/
 
 const isAdded = (line: PlanLine, subject: PlanLine['subject']): boolean =>
@@ -108,10 +116,13 @@ function nameMount(line: PlanLine): PlanLine[] {
 /** The hash stays if it is the only sign of a change, or if the plan cannot say what is behind it. */
 function replaceInitdataPin(changes: readonly PlanLine[], mark: string): PlanLine[] {
   return changes.flatMap((one): PlanLine[] => {
-    const { otherSettings, requires } = one
-    if (otherSettings === undefined || requires) return [one]
-    if (otherSettings.length === 0) return changes.length > 1 ? [] : [one]
-    return [{ subject: 'pod', action: 'change', detail: otherSettings.join(', ') + mark }]
+    if (one.subject !== 'pin' || one.name !== PIN_KEYS.initdata) return [one]
+    const { otherSettings, ...pin } = one
+    if (otherSettings === undefined) return [pin, NOT_COMPARED]
+    // Of a pin with several hashes, the plan has compared only one document.
+    const isNeeded =
+      pin.requires || pinItems(pin.detail).length > 1 || changes.length + otherSettings.length === 1
+    return [...(isNeeded ? [pin] : []), ...listPodLines(one, mark)]
   })
 }
 

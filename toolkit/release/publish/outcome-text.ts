@@ -43,11 +43,14 @@ const JSON_NAMES: Readonly<Record<string, string>> = {
 export const jsonNameOf = (status: string): string => JSON_NAMES[status] ?? status
 
 export type PlanLine = Omit<Change, 'subject'> & {
-  /** The brief plan has two subjects of its own. */
+  /** `--json` has neither of the further subjects. */
   subject: Change['subject'] | 'access' | 'pod'
   /** Of the finding that the line states. */
   code?: string | undefined
 }
+
+export const listPodLines = ({ otherSettings = [] }: PlanLine, mark = ''): PlanLine[] =>
+  otherSettings.map((text) => ({ subject: 'pod', action: 'change', detail: text + mark }))
 
 export function describePlan(
   changes: readonly PlanLine[],
@@ -55,7 +58,8 @@ export function describePlan(
   { heading = 'Plan:', columns }: { heading?: string; columns?: number | undefined } = {},
 ): string {
   const missing = missingFlags(changes, approvals)
-  const lines = changes.map(({ action, subject, name, detail, otherSettings, code, requires }) => {
+  const all = changes.flatMap((one) => [one, ...listPodLines(one)])
+  const lines = all.map(({ action, subject, name, detail, code, requires }) => {
     const text = subject === 'host' && detail ? adviseSettings(detail) : detail
     const short =
       subject !== 'pin'
@@ -63,8 +67,7 @@ export function describePlan(
         : text?.replace(/\b([0-9a-f]{12})[0-9a-f]{76,}([0-9a-f]{8})\b/g, '$1…$2')
     const flag =
       requires && `(${missing.includes(requires) ? 'needs' : 'confirmed with'} ${requires})`
-    const others = otherSettings?.length && `(changes ${otherSettings.join(', ')})`
-    const parts = [name, short, others, code && `(${code})`, flag].filter(Boolean)
+    const parts = [name, short, code && `(${code})`, flag].filter(Boolean)
     const start = `  ${SIGNS[action]} ${subject.padEnd(8)} `
     return wrap(start + printable(parts.join('  ')), columns, start.length)
   })
