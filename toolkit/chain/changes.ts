@@ -143,6 +143,6 @@ export const stale = (cause: string): Change => ({
 export const otherApp = (cause: string): Change => ({
   subject: 'app',
   action: 'change',
-  detail: `${cause}. This release would replace that app and get its wallet. For a separate app, use "init --name"`,
+  detail: `${cause}. This release would replace that app and get its wallet. For a separate app, delete eigenx.toml, and run "init --name"`,
   ...needs('other-app'),
 })

@@ -257,7 +257,6 @@ export async function expectInPlan(edits: readonly Edit[]) {
   const pod = basePod()
   const lines = edits.flatMap(({ apply }) => apply(pod))
   const plan = await planOf({}, pod)
-  if (edits.length > 2) console.log(plan)
   expect(lines.length).toBeGreaterThanOrEqual(edits.length)
   for (const line of lines) expect(plan).toMatch(new RegExp(line))
   if (edits.some(({ field }) => field === 'path')) expect(plan).not.toContain('path stays')

@@ -76,10 +76,13 @@ export function describePlan(
 
 /** The last line of a refusal. The flags of a stale folder would also confirm the loss of what it has not seen. */
 export function describeMissingFlags({ changes = [], missingFlags = [] }: Outcome): string {
-  const isStale = changes.some(
-    ({ subject, requires }) => subject === 'folder' && requires && missingFlags.includes(requires),
-  )
-  return isStale
+  const lacksFlag = (wanted: Change['subject']): boolean =>
+    changes.some(
+      ({ subject, requires }) => subject === wanted && requires && missingFlags.includes(requires),
+    )
+  if (lacksFlag('app'))
+    return 'Nothing was sent. Another project’s app has this id: do what the plan’s line "app" says.'
+  return lacksFlag('folder')
     ? 'Nothing was sent. This folder is stale: pull, or do what the plan’s line "folder" says, and run the command again.'
     : printable(
         `Nothing was sent. Update your sources, or confirm these changes with: ${missingFlags.join(' ')}`,
