@@ -7,6 +7,7 @@ import { fileURLToPath } from 'node:url'
 import { ERRORS, type ErrorCode } from '../../../sdk/errors.ts'
 import { ERROR_REMEDIES } from './codes/error-remedies.ts'
 import { describeCommands } from './command-line.ts'
+import { describeConfirmations } from './confirmations.ts'
 import { listFigurePages } from './figures.ts'
 import { describeFindingCodes } from './findings.ts'
 import { readGuideCommands } from './guides.ts'
@@ -35,6 +36,7 @@ try {
 export const PAGES: Readonly<Record<string, () => string>> = {
   'docs/reference/errors.md': errors,
   'docs/reference/findings.md': () => page('Finding codes', ...describeFindingCodes()),
+  'docs/reference/confirmations.md': () => page('Confirmations', ...describeConfirmations()),
   'docs/reference/command-line.md': commandLine,
   'docs/reference/sdk.md': sdk,
   'docs/reference/operator-toml.md': describeOperatorToml,
