@@ -58,6 +58,10 @@ const ELSEWHERE: readonly [path: string, command: string, flag?: string][] = [
   ['toolkit/release/init/', 'init'],
   ['toolkit/chain/app-id.ts', 'init'],
   ['toolkit/release/env/rotate.ts', 'release rotate'],
+  ['toolkit/release/env/new-network.ts', 'release rotate'],
+  // Only the manual has these two texts.
+  ['toolkit/chain/confirmations.ts', 'release rotate', '--network'],
+  ['toolkit/chain/confirmations.ts', 'release status', '--check'],
   ['toolkit/secrets/mnemonics.ts', 'release rotate'],
   ['toolkit/release/publish/rollback.ts', 'release rollback'],
   ['toolkit/release/grants/', 'release grants'],

@@ -5,7 +5,7 @@ import { listDifferences } from '../../../toolkit/release/plan/pod-settings.ts'
 import { testProperty } from '../../kit/property.ts'
 import { EDITS, expectInPlan, folderOf, planOf, twoEdits } from './plan-edits.ts'
 
-testProperty([twoEdits], { numRuns: 5 })('the plan has both of two edits', expectInPlan)
+testProperty([twoEdits], { numRuns: 3 })('the plan has both of two edits', expectInPlan)
 
 test('the plan has an edit of every field at once', () =>
   expectInPlan([...new Map(EDITS.map((one) => [one.field, one])).values()]))

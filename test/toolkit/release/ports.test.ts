@@ -41,6 +41,7 @@ it('an upgrade that loses the filter needs a flag, and a rollback names the loss
     subject: 'host',
     action: 'change',
     detail: 'Open ports: all (before: 3000/tcp).',
+    shows: [['guard', 'open_ports']],
   })
 })
 

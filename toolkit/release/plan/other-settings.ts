@@ -24,7 +24,7 @@ const LABELS: ReadonlyMap<string, string> = new Map(
     'user.uid': 'user',
     'user.gid': 'group',
     'user.additional_gids': 'groups',
-    kind: 'source',
+    kind: 'from',
     sub_path: 'folder',
     uid: 'owner',
     files: 'file',
