@@ -227,23 +227,27 @@ export function findMeasurement(
  */
 const MAX_LEVEL_AGE_SECONDS = 3 * 365 * DAY_SECONDS
 
+/** What remains of an out-of-date status once the host is updated. */
+const AFTER_UPDATE: Partial<Record<TdxTcbStatus, TdxTcbStatus>> = {
+  OutOfDate: 'UpToDate',
+  TDRelaunchAdvised: 'UpToDate',
+  OutOfDateConfigurationNeeded: 'ConfigurationNeeded',
+  TDRelaunchAdvisedConfigurationNeeded: 'ConfigurationNeeded',
+}
+
 /**
- * The grace period covers only an out-of-date TCB. A configuration status must be allowed
- * separately.
+ * The grace period covers only an out-of-date TCB. A need for configuration or software hardening must
+ * be allowed separately, also where an old TDX module or quoting enclave hides it in the overall status.
  */
 function graceEnd(
-  { status, date, supersededAt }: TdxClaims['tcb'],
+  { status, platform, current = status, date, supersededAt }: TdxClaims['tcb'],
   statuses: AllowedStatuses,
   graceDays: number,
 ): number | undefined {
-  if (supersededAt === undefined || graceDays <= 0) return undefined
-  const forgiven =
-    status === 'OutOfDate' ||
-    status === 'TDRelaunchAdvised' ||
-    ((status === 'OutOfDateConfigurationNeeded' ||
-      status === 'TDRelaunchAdvisedConfigurationNeeded') &&
-      statuses.includes('ConfigurationNeeded'))
-  if (!forgiven) return undefined
+  if (supersededAt === undefined || graceDays <= 0 || !(status in AFTER_UPDATE)) return undefined
+  const allowed: readonly TdxTcbStatus[] = ['UpToDate', ...statuses]
+  if (![status, platform, current].every((one) => allowed.includes(AFTER_UPDATE[one] ?? one)))
+    return undefined
   return Math.min(supersededAt + graceDays * DAY_SECONDS, date + MAX_LEVEL_AGE_SECONDS)
 }
 

@@ -128,6 +128,29 @@ const cases: Case[] = [
     claims: status('OutOfDateConfigurationNeeded', superseded),
     policy: { graceDays: 10, statuses: ['UpToDate', 'ConfigurationNeeded'] },
   },
+  ...(
+    [
+      ['OutOfDate', 'platform', 'SWHardeningNeeded'],
+      ['OutOfDateConfigurationNeeded', 'platform', 'ConfigurationAndSWHardeningNeeded'],
+      ['TDRelaunchAdvised', 'current', 'SWHardeningNeeded'],
+      ['TDRelaunchAdvisedConfigurationNeeded', 'current', 'ConfigurationAndSWHardeningNeeded'],
+    ] as const
+  ).flatMap(([overall, part, hidden]): Case[] => {
+    const claims = status(overall, { ...superseded, [part]: hidden })
+    return [
+      {
+        name: `${overall} within its grace, which hides the ${part} status ${hidden}`,
+        claims,
+        policy: { graceDays: 10, statuses: ['UpToDate', 'ConfigurationNeeded'] },
+        expect: notAllowed('tdx.policy.tcb-status'),
+      },
+      {
+        name: `${overall} within its grace, where the ${part} status ${hidden} is allowed`,
+        claims,
+        policy: { graceDays: 10, statuses: ['ConfigurationNeeded', hidden] },
+      },
+    ]
+  }),
   { name: 'an advisory that nobody denied', claims: advised },
   {
     name: 'an advisory that is denied',
