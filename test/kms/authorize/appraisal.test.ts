@@ -1,7 +1,11 @@
 /** A release's platform requirements, and the validity periods of guest images. */
 import { describe, expect, it } from 'vitest'
+import { createSnpRevocationMemory } from '../../../certs/amd/crl.ts'
+import { authorizePod } from '../../../kms/authorize/decide.ts'
 import { parseKmsConfig } from '../../../kms/config/operator-toml.ts'
+import { decisionSettings } from '../../../kms/config/to-policy.ts'
 import type { Release } from '../../../sdk/chain/types.ts'
+import { parseSecretsRequest } from '../../../sdk/wire/secrets.ts'
 import { SIMULATED_MEASUREMENT } from '../../../toolkit/sim/amd.ts'
 import { SIM_PCK } from '../../../toolkit/sim/intel.ts'
 import { DAY, tdxAuthority } from '../../certs/intel/kit.ts'
@@ -215,6 +219,25 @@ describe('an image with a validity period', () => {
     expect(await askSnp({}, image, midnight)).toBe(
       '401 EVIDENCE_NOT_ALLOWED snp.policy.measurement',
     )
+  })
+
+  it('opens no delegation session after its last day', async () => {
+    const { config, authority } = await makeWorld({
+      toml: `[attestation]\n${KNOWN_IMAGE}\nuntil = "${day(-1)}"`,
+    })
+    const deps = {
+      settings: decisionSettings(config),
+      anchors: authority.anchors,
+      revocation: { lists: () => [], memory: createSnpRevocationMemory() },
+      chain: honestChain(),
+      // A session needs no key.
+      keys: undefined as never,
+    }
+    const body = JSON.stringify(await makeBody(authority, { rsa: RSA }))
+    const open = (at: number) => authorizePod(deps, parseSecretsRequest(Buffer.from(body)), at)
+    const midnight = TEST_TIME - (TEST_TIME % DAY)
+    expect((await open(midnight - 1)).recipient).toBeDefined()
+    await expect(open(midnight)).rejects.toMatchObject({ code: 'EVIDENCE_NOT_ALLOWED' })
   })
 
   it('a list whose only image has expired does not become an empty list, which admits any image', async () => {
