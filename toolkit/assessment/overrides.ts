@@ -1,21 +1,30 @@
 /** Reads from their registries what images would run by themselves. @module */
 import { type ImageReference, parseImageReference } from '../../policy/image.ts'
 import type { ImageConfig } from '../../policy/prepare/container.ts'
-import { isEigenxError } from '../../sdk/errors.ts'
+import { faultOf, isOutage } from '../oci/client.ts'
 
 /** RFC 2606. The simulator's images have such names. */
 export const RESERVED_HOST = /(^|\.)(example(\.(com|net|org))?|invalid)(:\d+)?$/
 const CONCURRENT_IMAGES = 16
 
-type ImageConfigs = ReadonlyMap<string, ImageConfig | undefined>
+type ImageConfigs = {
+  /** An image that its registry does not give has the value `undefined`. */
+  configs: ReadonlyMap<string, ImageConfig | undefined>
+  /** The rate limits and server errors among the causes. */
+  outages: readonly string[]
+}
 export type ReadImageConfig = (reference: ImageReference) => Promise<ImageConfig | undefined>
 
-/** An image that its registry does not give has the value `undefined`. */
 export async function readImageConfigs(
   images: readonly string[],
   read: ReadImageConfig,
 ): Promise<ImageConfigs> {
   const configs = new Map<string, ImageConfig | undefined>()
+  const outages: string[] = []
+  const asUnread = (error: unknown): undefined => {
+    const fault = faultOf(error)
+    if (isOutage(error)) outages.push(fault)
+  }
   const waiting = new Set(images).values()
   const work = async (): Promise<void> => {
     for (const image of waiting) {
@@ -25,10 +34,5 @@ export async function readImageConfigs(
     }
   }
   await Promise.all(Array.from({ length: CONCURRENT_IMAGES }, work))
-  return configs
-}
-
-function asUnread(error: unknown): undefined {
-  if (isEigenxError(error)) return undefined
-  throw error
+  return { configs, outages: outages.sort() }
 }

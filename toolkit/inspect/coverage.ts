@@ -14,7 +14,7 @@ import {
 import { type AppFacts, type Assessed, comingOf, evaluateAll, runningOf } from './releases.ts'
 import { type ImageSource, type ReviewEntry, type Row, rowOf } from './report.ts'
 import { reviewKnownRisks, reviewStrictly } from './reviews.ts'
-import { type SourceOptions, sourceRow } from './source.ts'
+import { describeOutages, type SourceOptions, sourceRow } from './source.ts'
 
 export type CoverageOptions = SourceOptions & {
   accepted: readonly string[]
@@ -45,8 +45,9 @@ export async function checkCoverage(
   const images = [...new Set(holders.toReversed().flatMap((one) => one.images))].filter(Boolean)
   const containers = holders.flatMap((one) => one.workloads).flatMap((one) => one.containers)
   const reviewable = new Set(containers.map(({ image }) => image))
-  const { row, sources, unattested } = await sourceRow(images, true, options, reviewable)
-  const configs = await readImageConfigs(
+  const source = await sourceRow(images, true, options, reviewable)
+  const { row, sources, unattested } = source
+  const { configs, outages } = await readImageConfigs(
     sources.map(({ image }) => image),
     options.readImageConfig,
   )
@@ -63,9 +64,27 @@ export async function checkCoverage(
     accepted,
   })
   const settle = (one: Assessed): Assessed => (strict ? withoutReviews(one) : one)
-  const settled = new Map(
-    holders.map((one) => [one, openSettings.has(one) ? withOpenReview(settle(one)) : settle(one)]),
-  )
+  const withOpenSettings = (verdict: Verdict): AppFacts =>
+    replaceReleases(
+      app,
+      new Map(
+        holders.map((one) => [
+          one,
+          withVerdict(settle(one), openSettings.has(one) ? verdict : undefined),
+        ]),
+      ),
+    )
+  const common = { sources, unreviewed, reviewed: new Set([...reviewed].map(({ id }) => id)) }
+  const causes = [...source.outages.values(), ...outages]
+  const offered = causes.length > 0 ? keepStableReviews(entries, holders) : entries
+  if (offered.length < entries.length)
+    return {
+      ...common,
+      row: withOutages(row, causes),
+      reviews: offered,
+      unattested: unattested.filter((image) => !source.outages.has(image)),
+      app: withOpenSettings(unknown('cannot be reviewed while a registry is unavailable')),
+    }
   const warnings = [
     ...(openSettings.size === 0 ? [] : ['Provenance does not cover the settings under review.']),
     ...(hasOpenImages ? [] : unattested.map((image) => `${image}: ${PHRASES.sourceUnknown}.`)),
@@ -84,13 +103,30 @@ export async function checkCoverage(
       { result: verdict.result, reason, ...(verdict.needsReview && { needsReview: true }) },
       { details: row.details, required: row.required, warnings },
     ),
-    sources,
+    ...common,
     reviews: entries,
-    unreviewed,
     unattested,
-    reviewed: new Set([...reviewed].map(({ id }) => id)),
-    app: replaceReleases(app, settled),
+    app: withOpenSettings(toReview('has a command or settings that its provenance does not cover')),
   }
+}
+
+/**
+ * The reviews that are accepted, or that follow from a release alone. The hash of any other review
+ * depends on what the registries returned, and may be another one after an outage.
+ */
+function keepStableReviews(
+  entries: readonly ReviewEntry[],
+  holders: readonly Assessed[],
+): ReviewEntry[] {
+  const own = holders.flatMap(({ reviews }) => [...reviews.code, ...reviews.identity])
+  const hashes = new Set(own.map(({ hash }) => hash))
+  return entries.filter(({ isAccepted, hash }) => isAccepted || hashes.has(hash))
+}
+
+function withOutages(row: Row, causes: readonly string[]): Row {
+  const reason = describeOutages(causes)
+  if (row.result === 'passed') return { ...row, result: 'unknown', reason }
+  return row.reason.includes(reason) ? row : { ...row, reason: `${row.reason} ${reason}` }
 }
 
 /** Whether the checked images are all that the holders could run. */
@@ -126,14 +162,11 @@ function evaluateSources(
   )
 }
 
-function withOpenReview(one: Assessed): Assessed {
-  const review = toReview('has a command or settings that its provenance does not cover')
-  return {
-    ...one,
-    code: worstVerdict(one.code, review),
-    custody: worstVerdict(one.custody, review),
-  }
-}
+const withVerdict = (one: Assessed, verdict: Verdict | undefined): Assessed => ({
+  ...one,
+  code: worstVerdict(one.code, verdict),
+  custody: worstVerdict(one.custody, verdict),
+})
 
 function replaceReleases(app: AppFacts, changed: ReadonlyMap<Assessed, Assessed>): AppFacts {
   const update = (one: Assessed): Assessed => changed.get(one) ?? one

@@ -91,8 +91,13 @@ function verifyBundle(bundle: Bundle, roots: readonly Root[]): Build | Refusal {
       kind: 'untrusted',
       reason: `the CA of its provenance is not in the trust root (for a private repository, ${ROOT_HINT})`,
     }
-  const logs = issuing.flatMap(({ material }) => material.tlogs)
-  if (entity.tlogEntries.some(({ logId }) => !logs.some(({ logID }) => logID.equals(logId.keyId))))
+  const isKnown = (kind: 'tlogs' | 'ctlogs', id: Buffer): boolean =>
+    issuing.some(({ material }) => material[kind].some(({ logID }) => logID.equals(id)))
+  const stamps = entity.key.certificate.extSCT?.signedCertificateTimestamps ?? []
+  if (
+    !entity.tlogEntries.every(({ logId }) => isKnown('tlogs', logId.keyId)) ||
+    !stamps.every(({ logID }) => isKnown('ctlogs', logID))
+  )
     return {
       kind: 'untrusted',
       reason: `the transparency log of its provenance is not in the trust root (if the log is new, ${ROOT_HINT})`,

@@ -36,8 +36,21 @@ export type SourceOptions = {
 
 /** Provenance whose signature is verified when an image first needs it. */
 type Statement = { subjects: ReadonlySet<string>; verify: () => Promise<Build | Refusal> }
-type Found = { statements: readonly Statement[]; fault?: string | undefined }
-type Problem = { image: string; kind: Refusal['kind'] | 'missing'; reason: string }
+type Found = Omit<Attached, 'bundles'> & { statements: readonly Statement[] }
+type Problem = {
+  image: string
+  kind: Refusal['kind'] | 'missing'
+  reason: string
+  /** The image may have valid provenance that this outage of its registry hides. */
+  outage?: string | undefined
+}
+type Sources = {
+  row: Row
+  sources: ImageSource[]
+  unattested: string[]
+  /** For each image whose provenance an outage may hide, the cause. */
+  outages: ReadonlyMap<string, string>
+}
 
 /** Takes `https://github.com/acme/app` or `acme/app`. */
 export function parseRepository(text: string): string | undefined {
@@ -56,7 +69,7 @@ export async function sourceRow(
   isWhole: boolean,
   options: SourceOptions,
   reviewable: ReadonlySet<string> = new Set(),
-): Promise<{ row: Row; sources: ImageSource[]; unattested: string[] }> {
+): Promise<Sources> {
   const required = options.repositories.length > 0
   const listed = images.slice(0, MAX_IMAGES)
   const find = createFinder(options)
@@ -66,11 +79,14 @@ export async function sourceRow(
   )
   const sources = checked.flatMap((one) => ('kind' in one ? [] : one))
   const refused = checked.flatMap((one) => ('kind' in one ? one : []))
+  const isReviewable = ({ kind, image }: Problem): boolean =>
+    kind === 'missing' && reviewable.has(image)
   // An app without any image of the required repository is not that repository's app.
-  const isAcceptable = ({ kind, image }: Problem): boolean =>
-    kind === 'missing' && reviewable.has(image) && (!required || sources.length > 0)
+  const isAcceptable = (one: Problem): boolean =>
+    isReviewable(one) && (!required || sources.length > 0)
   const missing = refused.filter(isAcceptable)
   const problems = refused.filter((one) => !isAcceptable(one))
+  const outages = new Map(refused.flatMap(({ image, outage }) => (outage ? [[image, outage]] : [])))
   const details = sources.flatMap((source): Detail[] =>
     Object.entries(source).filter(([, value]) => value !== ''),
   )
@@ -78,13 +94,20 @@ export async function sourceRow(
     row: row('Source', result, reason, { details, required }),
     sources,
     unattested: missing.map(({ image }) => image),
+    outages,
   })
+  // During an outage, the image of the required repository may be one of those that were not read.
+  const certain = problems.filter((one) => !one.outage && !(outages.size > 0 && isReviewable(one)))
   // A format that this version cannot verify says nothing against the image, even with --repo.
-  const failures = problems.filter(({ kind }) =>
+  const failures = certain.filter(({ kind }) =>
     required ? kind !== 'unsupported' : kind === 'failed',
   )
   if (failures.length > 0) return conclude('failed', describe(failures))
-  if (problems.length > 0) return conclude('unknown', describe(problems))
+  if (problems.length > 0) {
+    const named = problems.filter((one) => one.kind !== 'missing' || certain.includes(one))
+    const unavailable = outages.size > 0 ? describeOutages([...outages.values()]) : ''
+    return conclude('unknown', `${unavailable} ${describe(named)}`.trim())
+  }
   if (listed.length < images.length)
     return conclude('unknown', `Only ${MAX_IMAGES} of ${images.length} images were checked.`)
   if (!isWhole || listed.length === 0)
@@ -102,6 +125,9 @@ function nameSome(all: readonly string[]): string {
 
 const shortenReason = (reason: string): string =>
   reason.length > MAX_REASON ? `${reason.slice(0, MAX_REASON)}…` : reason
+
+export const describeOutages = (causes: readonly string[]): string =>
+  `A registry is unavailable, so try again later: ${nameSome(causes.map(shortenReason))}.`
 
 /** Without digests, because the review has them. */
 function describeMissing(missing: readonly Problem[]): string {
@@ -125,7 +151,7 @@ function describe(problems: readonly Problem[]): string {
 
 async function checkImage(
   image: string,
-  { statements, fault }: Found,
+  { statements, fault, outage }: Found,
   digests: ReadonlySet<string>,
   repositories: readonly string[],
 ): Promise<ImageSource | Problem> {
@@ -141,8 +167,10 @@ async function checkImage(
   const [first] = refusals
   if (first !== undefined) {
     const { kind } = refusals.find((one) => one.kind === 'failed') ?? first
-    return { image, kind, reason: [...new Set(refusals.map(({ reason }) => reason))].join('; ') }
+    const reasons = new Set(refusals.map(({ reason }) => reason))
+    return { image, kind, reason: [...reasons].join('; '), outage }
   }
+  if (outage !== undefined) return { image, kind: 'missing', reason: outage, outage }
   if (fault !== undefined) return { image, kind: 'missing', reason: fault }
   return statements.some(({ subjects }) => ![...subjects].some((one) => digests.has(one)))
     ? { image, kind: 'failed', reason: 'its provenance is for another digest' }
@@ -175,8 +203,8 @@ function createFinder({ bundles, sigstoreRoot }: SourceOptions): (image: string)
     return read({ ...reference, digest: reference.digest })
   }
   return async (image) => {
-    const attached = await fetchBundles(image)
-    return { statements: attached.bundles.flatMap(toStatement), fault: attached.fault }
+    const { bundles: attached, ...faults } = await fetchBundles(image)
+    return { statements: attached.flatMap(toStatement), ...faults }
   }
 }
 

@@ -9,7 +9,7 @@ import { writeFile } from 'node:fs/promises'
 import * as z from 'zod'
 import type { ImageReference } from '../../policy/image.ts'
 import { tryJson } from '../../sdk/bytes.ts'
-import { configInvalid } from '../../sdk/errors.ts'
+import { configInvalid, isEigenxError } from '../../sdk/errors.ts'
 import type { HttpRequest, HttpResponse } from '../../sdk/http/node-http.ts'
 import { requestWithRetry } from '../../sdk/http/retry.ts'
 import { isSecureUrl } from '../../sdk/loopback.ts'
@@ -160,6 +160,25 @@ function bodyOf(
   const cause = `${CAUSES[status] ?? 'the request failed'} (HTTP ${status})`
   access.isDenied = [401, 403, 404].includes(status)
   throw refusal([cause, ...(access.isDenied ? loginFaults : [])].join('; '))
+}
+
+/** The HTTP status with which a registry, its token server or its storage refused a request. */
+export function statusOf(error: unknown): number | undefined {
+  if (!isEigenxError(error, 'CONFIG_INVALID')) return undefined
+  const status = /\(HTTP (\d{3})\)/.exec(error.shortMessage)?.[1]
+  return status === undefined ? undefined : Number(status)
+}
+
+/** A rate limit or a server error says nothing about the image, and a later request may succeed. */
+export function isOutage(error: unknown): boolean {
+  const status = statusOf(error) ?? 0
+  return status === 429 || status >= 500
+}
+
+/** @throws The error itself, unless it is a registry's refusal or a network failure. */
+export function faultOf(error: unknown): string {
+  if (!isEigenxError(error)) throw error
+  return error.shortMessage.replace(/\.$/, '')
 }
 
 /** @param challenge - `Bearer realm="…",service="…",scope="…"`, or `Basic …`. */

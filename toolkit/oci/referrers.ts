@@ -5,8 +5,7 @@
  */
 import * as z from 'zod'
 import type { ImageReference } from '../../policy/image.ts'
-import { isEigenxError } from '../../sdk/errors.ts'
-import { openRegistry, type Registry } from './client.ts'
+import { faultOf, isOutage, openRegistry, type Registry, statusOf } from './client.ts'
 
 export const SLSA_PROVENANCE = 'https://slsa.dev/provenance/v1'
 const BUNDLE_TYPE = 'application/vnd.dev.sigstore.bundle'
@@ -35,6 +34,8 @@ export type Attached = {
   bundles: unknown[]
   /** Why the list may be incomplete. */
   fault?: string
+  /** A rate limit or a server error, which may have hidden a bundle. */
+  outage?: string
 }
 
 /**
@@ -55,6 +56,7 @@ export function createProvenanceReader(): (
       return await readBundles(registry, await listCandidates(registry, reference.digest))
     } catch (error) {
       const fault = faultOf(error)
+      if (isOutage(error)) return { bundles: [], outage: fault }
       if (!registry.hasResponded()) session.unreachable = fault
       return { bundles: [], fault }
     }
@@ -88,7 +90,7 @@ async function readBundles(registry: Registry, candidates: Descriptor[]): Promis
       const bundle = await readBundle(registry, entry)
       if (bundle !== undefined) attached.bundles.push(bundle)
     } catch (error) {
-      attached.fault = faultOf(error)
+      attached[isOutage(error) ? 'outage' : 'fault'] = faultOf(error)
     }
   }
   return attached
@@ -118,12 +120,7 @@ async function readIfThere(
   try {
     return (await registry.json(resource)).value
   } catch (error) {
-    if (absent.some((status) => faultOf(error).includes(`(HTTP ${status})`))) return undefined
+    if (absent.includes(statusOf(error) ?? 0)) return undefined
     throw error
   }
-}
-
-function faultOf(error: unknown): string {
-  if (!isEigenxError(error)) throw error
-  return error.shortMessage.replace(/\.$/, '')
 }

@@ -147,7 +147,8 @@ export async function startReferrersRegistry() {
   const resources = new Map<string, string | number>()
   const server = await listen(({ url = '' }, response) => {
     const body = resources.get(url.replace('/v2/app/', '')) ?? 404
-    if (typeof body === 'number') response.writeHead(body).end()
+    // The client does not wait that long, and so does not retry.
+    if (typeof body === 'number') response.writeHead(body, { 'retry-after': '3600' }).end()
     else response.end(body)
   })
   const store = (kind: string, value: object) => {

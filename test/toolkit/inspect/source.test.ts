@@ -123,3 +123,16 @@ test('repositories are compared in one spelling', () => {
     expect(parseRepository(text)).toBe(REPOSITORY)
   expect(parseRepository('https://example.com/acme/app')).toBeUndefined()
 })
+
+test.each(['tlogs', 'ctlogs'] as const)(
+  'a log that the root’s %s lack makes the source unknown, and no review accepts the image',
+  async (logs) => {
+    const sigstoreRoot = { ...root, [logs]: root[logs === 'tlogs' ? 'ctlogs' : 'tlogs'] }
+    const options = { bundles: [good], sigstoreRoot, repositories: [] }
+    expect(await sourceRow([imageOf(1)], true, options, new Set([imageOf(1)]))).toMatchObject({
+      row: says('unknown', /transparency log .+ --sigstore-root/),
+      unattested: [],
+    })
+    expect(await check({ ...options, repositories })).toMatchObject({ result: 'failed' })
+  },
+)

@@ -1,0 +1,110 @@
+/** A registry's rate limit or server error neither accuses an app nor verifies it. */
+import { afterAll, afterEach, describe, expect, test } from 'vitest'
+import { readImage } from '../../../toolkit/oci/image.ts'
+import { inspect, releaseOf } from './apps.ts'
+import { digestOf, says } from './kit.ts'
+import { createSigstore, REPOSITORY, startReferrersRegistry } from './sigstore-kit.ts'
+
+const { root, attest } = await createSigstore()
+const { name, store, attach, resources, stop } = await startReferrersRegistry()
+afterAll(stop)
+
+const config = store('blobs', { architecture: 'amd64', os: 'linux', config: { Cmd: ['/app'] } })
+const APP = store('manifests', { config: { digest: config }, layers: [] })
+const [DB, FORGED] = [digestOf(8), digestOf(9)]
+const bundle = await attest(APP)
+attach(APP, bundle)
+attach(FORGED, await attest(FORGED, { 11: 'self-hosted' }))
+const PROVENANCE = `blobs/${store('blobs', bundle)}`
+const healthy = new Map(resources)
+afterEach(() => {
+  resources.clear()
+  for (const entry of healthy) resources.set(...entry)
+})
+
+function podOf(...digests: string[]) {
+  const images = digests.map((digest) => `${name}@${digest}`)
+  const imageConfigs = Object.fromEntries(images.map((image) => [image, { cmd: ['/app'] }]))
+  return releaseOf(
+    images.map((image) => ({ image })),
+    {},
+    { imageConfigs, guardedStart: true },
+  )
+}
+const [HONEST, DISHONEST] = [podOf(APP, DB), podOf(APP, FORGED)]
+
+describe.each([
+  { strict: true, repositories: [REPOSITORY] },
+  { strict: true, repositories: [] },
+  { strict: false, repositories: [REPOSITORY] },
+])('with %j', (flags) => {
+  async function run(accepted: string[] = [], release = HONEST) {
+    const { report, title, hashes } = await inspect([release], {
+      ...{ ...flags, accepted, bundles: undefined, sigstoreRoot: root },
+      readImageConfig: async (image) =>
+        (await readImage(image, undefined, { layers: false }))?.config,
+    })
+    const source = report.rows.find((row) => row.name === 'Source')
+    return { ...report, title, source, offered: hashes.filter((one) => !accepted.includes(one)) }
+  }
+  let first: ReturnType<typeof run> | undefined
+  const accept = async () => {
+    first ??= run()
+    return (await first).offered
+  }
+  const unknown = (status: number) => ({
+    ...{ title: 'Not fully verified', exitCode: 1, offered: [] },
+    source: says('unknown', `HTTP ${status}`),
+  })
+
+  test.each([
+    ['the referrers', 429, `referrers/${APP}`],
+    ['the bundle', 503, PROVENANCE],
+    ['the image’s configuration', 520, `blobs/${config}`],
+  ])('Source is unknown if the request for %s gets %i', async (_, status, resource) => {
+    const accepted = await accept()
+    resources.set(resource, status)
+    const result = await run(accepted)
+    expect(result).toMatchObject(unknown(status))
+    expect(result.rows.filter((row) => row.needsReview)).toEqual([])
+    expect(result.unattested?.join()).not.toContain(APP)
+  })
+
+  test('an image whose digest is already accepted needs no registry', async () => {
+    const accepted = await accept()
+    resources.set(`referrers/${DB}`, 429)
+    expect(await run(accepted)).toMatchObject({ title: 'Verified', exitCode: 0 })
+    expect(await run()).toMatchObject(unknown(429))
+  })
+
+  test('an image of a private registry can be reviewed', async () => {
+    const offered = await accept()
+    resources.set(`referrers/${DB}`, 403)
+    expect(await run()).toMatchObject({ title: 'Needs review', offered })
+  })
+
+  test('another image’s failure wins', async () => {
+    resources.set(`referrers/${APP}`, 429)
+    expect(await run([], DISHONEST)).toMatchObject({
+      source: says('failed', 'GitHub-hosted'),
+      offered: [],
+    })
+  })
+
+  test('an invalid bundle beside an unread one is unknown, even with an accepted digest', async () => {
+    const index = JSON.parse(String(resources.get(`referrers/${FORGED}`)))
+    resources.delete(`referrers/${FORGED}`)
+    const { offered } = await run([], DISHONEST)
+    index.manifests.push({ digest: digestOf(7) })
+    resources.set(`referrers/${FORGED}`, JSON.stringify(index)).set(`manifests/${digestOf(7)}`, 500)
+    expect(await run(offered, DISHONEST)).toMatchObject(unknown(500))
+  })
+
+  test.runIf(flags.repositories.length > 0)('accepted digests do not replace --repo', async () => {
+    resources.delete(`referrers/${APP}`)
+    const { offered, title } = await run()
+    expect(title).toBe('Verification failed')
+    resources.set(`referrers/${APP}`, 429)
+    expect(await run(offered)).toMatchObject(unknown(429))
+  })
+})
