@@ -15,7 +15,12 @@ import type { TdxCollateral } from '../../certs/intel/collateral-bundle.ts'
 import { recogniseEvidence } from '../../certs/kinds.ts'
 import { findMissingVcek } from '../../certs/missing-vcek.ts'
 import { TEE_NAMES } from '../../certs/platforms.ts'
-import { bindEvidence, type EvidenceTrust, platformOfClaims } from '../../certs/verify.ts'
+import {
+  appraiseEvidence,
+  bindEvidence,
+  type EvidenceTrust,
+  platformOfClaims,
+} from '../../certs/verify.ts'
 import { CERTIFICATE_LIMIT } from '../../certs/x509/pem.ts'
 import { factsOf } from '../../kms/authorize/pod.ts'
 import { settingsAt } from '../../kms/authorize/validity.ts'
@@ -40,6 +45,8 @@ export type VerifyEvidence = (
     enforcesInitdata: boolean
     /** `refused`: the image is not listed with `hardened_boot`, and the network requires that. */
     boot: 'hardened' | 'unhardened' | 'refused'
+    /** The host's TCB is out of date, and passes only because of a grace period. */
+    isInGrace: boolean
     details: Detail[]
   }
 >
@@ -104,6 +111,10 @@ export function createEvidenceVerifier(
         ['hardware', TEE_NAMES[platformOfClaims(claims)]],
         ...(measurement === undefined ? [] : [['measurement', measurement] as const]),
       ]
+      let isInGrace = false
+      appraiseEvidence(claims, policy, nowSeconds, [], () => {
+        isInGrace = true
+      })
       const bound = bindEvidence(claims, initdata, policy)
       const otherwise = policy.requireHardenedBoot ? 'refused' : 'unhardened'
       const boot = bound.imageHasHardenedBoot ? 'hardened' : otherwise
@@ -113,6 +124,7 @@ export function createEvidenceVerifier(
         ...(environment && { environment }),
         enforcesInitdata: bound.imageEnforcesInitdata,
         boot,
+        isInGrace,
         details,
       } as const
     }

@@ -158,6 +158,10 @@ async function liveRow(
       details,
     )
   const warnings: string[] = []
+  if (attested.isInGrace)
+    warnings.push(
+      'The host’s firmware or microcode is out of date, and lacks security fixes. The host passes only because of the network’s grace period.',
+    )
   if (attested.boot !== 'hardened') {
     const unhardened = 'The network file does not list this guest image with hardened_boot'
     if (attested.boot === 'refused') return fail(`${unhardened}, which the network requires.`)

@@ -20,6 +20,7 @@ import { createAmd } from '../../../toolkit/sim/amd.ts'
 import type { Processor } from '../../../toolkit/sim/certificates.ts'
 import { serveWellKnown } from '../../../toolkit/sim/inspection.ts'
 import { createIntel, SIM_PCK } from '../../../toolkit/sim/intel.ts'
+import collateral from '../../../toolkit/sim/tdx-collateral.json' with { type: 'json' }
 import { SIMULATED_IMAGES } from '../../../toolkit/sim/vendor.ts'
 import { APP_ID, AVS, clientOf, identityOf, makeCluster, makeHelper } from '../../helper/kit.ts'
 import { ROOT_CRL_PATH, startVendorServices } from '../../kit/vendor-services.ts'
@@ -62,7 +63,7 @@ async function visitOf(...app: Parameters<typeof serveWellKnown>): Promise<Visit
   return typeof visit === 'string' ? expect.unreachable(visit) : visit
 }
 
-function verifierOf(attestation: object = {}) {
+function verifierOf(attestation: object = {}, tdx = intel.anchors) {
   const contracts = {
     allocation_manager: AVS,
     key_registrar: AVS,
@@ -86,7 +87,7 @@ function verifierOf(attestation: object = {}) {
       ...attestation,
     },
   }
-  const anchors = { snp: amd.anchors, tdx: intel.anchors }
+  const anchors = { snp: amd.anchors, tdx }
   return createEvidenceVerifier(checkNetwork(network, 'file').config, anchors, () => new Date())
 }
 
@@ -365,5 +366,49 @@ describe('the handler', () => {
       attest: () => Promise.reject(new Error('secret')),
     })(request)
     expect([response?.status, await response?.json()]).toEqual([503, { error: 'INTERNAL' }])
+  })
+})
+
+describe('a host that passes only in a grace period gets a warning', () => {
+  const dayOf = (daysAgo: number) =>
+    new Date(1000 * (now - 86_400 * daysAgo)).toISOString().slice(0, 10)
+  const warned = { result: 'passed', warnings: [expect.stringContaining('grace period')] }
+
+  test('on SEV-SNP', async () => {
+    const liveWith = async (microcode: number, grace_days: number) => {
+      const floor = { since: dayOf(10), grace_days, reason: 'a fix', microcode }
+      const tcb_floors = ['Milan', 'Genoa'].map((product) => ({ product, ...floor }))
+      return (await rowsOf({ verify: verifierOf({ tcb_floors }) }))[0]
+    }
+    expect(await liveWith(255, 30)).toMatchObject(warned)
+    expect(await liveWith(255, 0)).toMatchObject({ result: 'failed' })
+    expect(await liveWith(1, 30)).toMatchObject({ result: 'passed', warnings: [] })
+  })
+
+  test('on TDX', async () => {
+    const original = structuredClone(collateral)
+    const dated = JSON.parse(JSON.stringify(collateral), (key, value) =>
+      key === 'tcbDate' ? `${dayOf(10)}T00:00:00Z` : value,
+    )
+    const [level] = dated.tcbInfo.tcbLevels
+    dated.tcbInfo.tcbLevels = [
+      { ...level, tcb: { ...level.tcb, pcesvn: 99 } },
+      { ...level, tcbStatus: 'OutOfDate' },
+    ]
+    Object.assign(collateral, dated)
+    const old = await createIntel(now).finally(() => Object.assign(collateral, original))
+    vendors.platforms.set(bytesToHex(SIM_PCK.fmspc).toUpperCase(), old.collateral)
+    onTestFinished(() => vendors.platforms.clear())
+    const visit = await visitOf(podOn(old, {}, 'tdx'))
+    const measurements = [{ ...SIMULATED_IMAGES.tdx, enforces_initdata: true, hardened_boot: true }]
+    const liveWith = async (grace_days: number) =>
+      (
+        await rowsOf({
+          visit,
+          verify: verifierOf({ tdx: { measurements, grace_days } }, old.anchors),
+        })
+      )[0]
+    expect(await liveWith(30)).toMatchObject(warned)
+    expect(await liveWith(0)).toMatchObject({ result: 'failed' })
   })
 })
