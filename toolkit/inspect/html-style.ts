@@ -7,7 +7,7 @@ export const STYLE = `
 * { box-sizing: border-box; margin: 0 }
 body { background: var(--page); color: var(--text); font: 15px/1.5 system-ui, sans-serif; overflow-wrap: anywhere }
 main { max-width: 66rem; margin: auto; padding: 1.5rem 1.25rem 3rem }
-code { font: .82rem/1.5 ui-monospace, monospace }
+code { font: .82rem/1.5 ui-monospace, monospace; font-variant-ligatures: none }
 small, dt, th, summary, footer, .brand { color: var(--soft) }
 h1 { font-size: 2rem; line-height: 1.15; color: var(--tone) }
 h2 { font-size: 1.05rem; margin: 1.75rem 0 .6rem }
@@ -22,6 +22,7 @@ header { display: grid; grid-template-columns: auto 1fr auto; gap: 1.25rem; alig
   background: var(--tone); color: var(--card); font-weight: 700; line-height: 1 }
 header .mark { font-size: 2.4rem }
 .subject { font-size: 1.1rem; font-weight: 600 }
+.failure { margin-top: .5rem } .failure b { color: var(--bad) }
 dl { display: grid; grid-template-columns: auto 1fr; gap: .1rem .75rem; font-size: .85rem; max-width: 26rem }
 dt, th { white-space: nowrap }
 .notice { margin-top: .75rem; padding: .6rem 1rem; border-radius: 8px; border: 1px solid var(--open);
@@ -48,6 +49,9 @@ table { border-collapse: collapse; width: 100% }
 th { font-size: .82rem; font-weight: 500; text-align: left; vertical-align: baseline; padding-right: 1rem }
 .lines th { width: 1% } .lines td { vertical-align: baseline } .lines code { white-space: pre-wrap }
 .runs th, .review th { min-width: 8rem } .runs table, .review table { margin: .4rem 0 }
+/* The shade shows a space at which a value wraps, and the rule shows where the next value begins. */
+.review td code { white-space: break-spaces; background: color-mix(in srgb, var(--soft) 14%, var(--card)) }
+.review tr + tr { border-top: 1px dotted var(--line) }
 .heading > * { padding-top: .4rem } .heading code { font-weight: 700 }
 .card + .card { margin-top: .6rem } .review { border-left: 5px solid var(--tone) }
 .limits { grid-column: 1 / -1; border-top: 1px solid var(--line); padding-top: .8rem; font-size: .88rem }
@@ -64,6 +68,9 @@ th { font-size: .82rem; font-weight: 500; text-align: left; vertical-align: base
 .finding { color: var(--tone); font-size: .9rem }
 .operators { margin-top: .5rem } .operators td { border-top: 1px solid var(--line); padding: .35rem 1rem .35rem 0 }
 footer { margin-top: 1.75rem; font-size: .85rem }
-@media (max-width: 52rem) { header, .chain, .check { grid-template-columns: 1fr } .operators th { white-space: normal }
+@media (max-width: 52rem) { header, .chain { grid-template-columns: 1fr } th { white-space: normal }
+  main { padding: 1rem .75rem 2rem } header, .padded { padding: 1rem } h1 { font-size: 1.6rem }
+  header .mark { display: none } .lines th { min-width: 5.5rem; padding-right: .5rem }
+  .check { grid-template-columns: 6.8rem 1fr; gap: .25rem } .check > :last-child { grid-column: 1 / -1 }
   .chain li + li::before { content: "↓"; left: 1rem; top: -1.4rem } }
 `

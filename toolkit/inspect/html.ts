@@ -62,6 +62,9 @@ export function renderReport(report: Report): string {
   const { app, url, rows, verdict, changes } = report
   const roots = describeRoots(report)
   const warnings = rows.flatMap((one) => one.warnings).length
+  const checks = html`<h2>Checks</h2>\n<div class="card">${rows.map(check)}</div>`
+  // A returning reader came for the changes. A whole review can fill many screens.
+  const hasChanges = report.reviews?.some((one) => one.changes)
   return String(html`<!doctype html>
 <html lang="en">
 <meta charset="utf-8">
@@ -78,6 +81,7 @@ export function renderReport(report: Report): string {
     <p class="subject">${url ?? html`App id ${app}`}</p>
     ${url === null && html`<p><small>${NOT_A_WALLET}</small></p>`}
     <p>${sentence}${warnings > 0 && ` ${count(warnings, 'warning')} below.`}</p>
+    ${rows.map(({ name, result, reason }) => result === 'failed' && html`<p class="failure"><b>${name}:</b> ${reason}</p>`)}
   </div>
   <dl>
     ${url !== null && html`<dt>App id</dt><dd><code>${app ?? 'unknown'}</code>${report.isAppClaimed && ' (the URL’s own claim)'}</dd>`}
@@ -90,13 +94,11 @@ export function renderReport(report: Report): string {
 </header>
 ${roots && html`<p class="notice">${roots}</p>`}
 ${changes?.length ? html`<div class="notice"><b>Changed since the earlier report</b>${changes.map((change) => html`<div>${change}</div>`)}</div>` : ''}
-${reviews(report)}
+${hasChanges ? [reviews(report), checks] : [checks, reviews(report)]}
 ${report.unreviewed?.length ? html`<h2>Settings that nobody reviewed</h2><section class="card padded review unknown">${table(report.unreviewed)}</section>` : ''}
 ${running(report)}
 <h2>Chain of trust</h2>
 <ol class="chain">${chainOfTrust(report)}</ol>
-<h2>Checks</h2>
-<div class="card">${rows.map(check)}</div>
 ${timeline(report)}
 ${operators(report)}
 <footer>

@@ -44,6 +44,22 @@ test('the HTML report says that the app id is not a wallet', () => {
   expect(renderReport(reportOf([]))).toMatch(new RegExp(`App id ${APP_ID}<.*not a wallet`, 's'))
 })
 
+test('the HTML report gives the reason of a failure right after the verdict', () => {
+  const rows = [row('Control', 'passed', 'Fine.'), row('History', 'failed', 'The key leaked.')]
+  const top = /<h1>.*?<dl>/s.exec(renderReport(reportOf(rows)))?.[0]
+  expect(top).toContain('<b>History:</b> The key leaked.')
+  expect(top).not.toContain('Fine.')
+})
+
+test.each([
+  [{}, ['Checks', 'To review']],
+  [{ changes: [] }, ['Changed since the review that you accepted', 'Checks']],
+])('with a review of %j, the HTML report begins with %j', (more, headings) => {
+  const reviews = [{ ...reviewOf('', []), releases: ['0'], isAccepted: false, ...more }]
+  const page = renderReport({ ...reportOf([]), reviews })
+  expect(page.match(/(?<=<h2>)[^<]+/g)?.slice(0, 2)).toEqual(headings)
+})
+
 test('the chain of trust has no tick for a source commit that is unknown', () => {
   const links = renderReport(reportOf([row('Source', 'passed', '')])).split('<li ')
   expect(links.find((link) => link.includes('Source commit'))).toMatch(
