@@ -65,7 +65,7 @@ export const lineOf = ({ name, value, isSealed, isFilled }: Variable): Line =>
   isSealed
     ? ['sealed', name]
     : [isFilled ? 'variable with secrets' : 'variable', `${name}=${value}`]
-const hostMounts = ({ mounts }: Container): Container['mounts'] =>
+export const hostMounts = ({ mounts }: Container): Container['mounts'] =>
   mounts.filter(({ kind }) => kind === 'files' || kind === 'file')
 const hostPaths = (container: Container): string[] => [
   ...ALWAYS_OF_HOST,

@@ -16,6 +16,7 @@ import {
   describeMount,
   hasOwnCommand,
   hasOwnDirectory,
+  hostMounts,
   lineOf,
   listAccess,
   ownVariables,
@@ -23,7 +24,7 @@ import {
   shapeOf,
   usesBootValue,
 } from './container.ts'
-import { findWallets, variablesOf } from './guarded.ts'
+import { findWallets, listWalletVariables, variablesOf } from './guarded.ts'
 import { type Label, type Line, PHRASES } from './labels.ts'
 import type { Container } from './policy-data.ts'
 import { type Assessed, SECRETS_LINE } from './release.ts'
@@ -118,6 +119,24 @@ export function compareContainer(
   }
 }
 
+/**
+ * The names and paths for which a section's `repeats` do not follow from its other lines. For example,
+ * a writable mount at `/a (read-only)` has the line of a read-only mount at `/a`.
+ */
+export function listAmbiguousNames(container: Container): string[] {
+  const wallets = new Set(findWallets(container).map(({ name }) => name))
+  return [
+    ...variablesOf(container).flatMap(({ name, isSealed }) =>
+      isSealed && !/^[\w.-]+$/.test(name) ? name : [],
+    ),
+    ...hostMounts(container)
+      .filter((mount) => !isOfEveryPod(mount))
+      .map(({ destination }) => destination)
+      .filter((path) => !/^[\w./-]+$/.test(path) || path !== normalise(path)),
+    ...listWalletVariables(container).filter((name) => !wallets.has(name)),
+  ].sort()
+}
+
 const normalise = (path: string): string => `/${resolveSteps(path).join('/')}`
 
 /** The value changes with every release, but provenance covers it. */
@@ -171,13 +190,16 @@ function describeSealed({ name, value }: Variable): string {
   return own.includes(secret) ? name : `${name} (the secret ${secret})`
 }
 
+const isOfEveryPod = ({ volume, destination }: Container['mounts'][number]): boolean =>
+  volume === undefined && ALWAYS_OF_HOST.includes(destination)
+
 function compareMounts({ mounts }: Container, image?: ImageConfig): Line[] {
   const declared = image?.volumes?.map(resolvePath) ?? []
   return mounts
-    .filter(({ kind, destination, volume, read_only: isReadOnly }) =>
-      kind === 'image_volume'
-        ? isReadOnly || !declared.includes(resolvePath(destination))
-        : volume !== undefined || !ALWAYS_OF_HOST.includes(destination),
+    .filter((mount) =>
+      mount.kind === 'image_volume'
+        ? mount.read_only || !declared.includes(resolvePath(mount.destination))
+        : !isOfEveryPod(mount),
     )
     .map((mount) => describeMount({ ...mount, destination: normalise(mount.destination) }))
 }

@@ -55,13 +55,3 @@ export function withoutLines<T extends Detail>(
   const known = new Set(others.map(String))
   return lines.filter((line) => !known.has(String(line)))
 }
-
-export const escapeCharacter = (character: string): string =>
-  `\\u{${character.codePointAt(0)?.toString(16)}}`
-
-/**
- * Escapes all but printable ASCII, so that no character of a command is invisible or imitates another.
- * A backslash is escaped only where the text would read as an escape.
- */
-export const escapeInvisible = (text: string): string =>
-  text.replace(/[^ -~]|\\(?=u\{)/gu, escapeCharacter)

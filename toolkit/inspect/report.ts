@@ -4,13 +4,12 @@ import { DEVNET_CHAIN_ID } from '../../sdk/protocol/admission.ts'
 import { PHRASES } from '../assessment/labels.ts'
 import {
   type Detail,
-  escapeCharacter,
-  escapeInvisible,
   type Result,
   type Review,
   type Verdict,
   worstOf,
 } from '../assessment/verdict.ts'
+import { escapeCharacter, escapeLine } from './escapes.ts'
 
 /** The length limit of a text, except in a review. Nearly all texts quote untrusted input. */
 const MAX_TEXT = 4096
@@ -215,8 +214,12 @@ export function conclude(findings: Findings): Report {
   const report: Report = { version: 1, verdict, exitCode, ...others }
   return {
     ...mapTexts(report, (text) => printable(cut(text)).replace(HIDDEN, escapeCharacter)),
-    reviews: reviews.map((one) => ({ ...mapTexts(one, escapeInvisible), question: one.question })),
-    unreviewed: mapTexts(unreviewed, (text) => cut(escapeInvisible(text))),
+    reviews: reviews.map((one) => ({
+      ...one,
+      lines: one.lines.map(escapeLine),
+      ...(one.changes && { changes: one.changes.map(escapeLine) }),
+    })),
+    unreviewed: mapTexts(unreviewed.map(escapeLine), cut),
   }
 }
 

@@ -1,13 +1,18 @@
 /** What a reader sees of the strict review. No hash depends on this file. Pure. @module */
 import { KNOWN_RULE_SETS } from '../../policy/rule-sets/known.ts'
-import { linesOf, type Section } from '../assessment/differences.ts'
-import type { Line } from '../assessment/labels.ts'
+import { linesOf, listAmbiguousNames, type Section } from '../assessment/differences.ts'
+import type { Label, Line } from '../assessment/labels.ts'
 import { type Detail, uniqueLines, withoutLines } from '../assessment/verdict.ts'
 import { diff } from './diff.ts'
 import type { Step } from './history.ts'
 
 /** As in `diff -u`: what a line of a file does depends on the lines around it. */
 const CONTEXT_LINES = 3
+/** The owner chooses the order of these lines. Every other line has a fixed place, or a number. */
+const UNSORTED: readonly (string | undefined)[] = [
+  ...(['pinned mount', 'pinned file', 'undisclosed file', 'sealed file'] as const),
+  ...(['wallet in variable', 'wallet in file', 'RPC provider'] as const),
+] satisfies Label[]
 
 /** The distinct settings that a release admits. With several, the host chooses among them. */
 export type Choices = readonly (readonly Section[])[]
@@ -72,9 +77,16 @@ function compareSections(before: Section | undefined, after: Section | undefined
     edits
       .slice(Math.max(0, at - CONTEXT_LINES), at + CONTEXT_LINES + 1)
       .some(([sign, [label]]) => sign !== '=' && label === 'content')
+  const placesInsertion = (at: number, [label]: Detail): boolean => {
+    const [sign, inserted] = edits[at + 1] ?? []
+    const isAmongUnsorted = [...UNSORTED, 'content', 'file with secrets'].includes(label)
+    return isAmongUnsorted && sign === '+' && UNSORTED.includes(inserted?.[0])
+  }
   const lines = edits.flatMap(([sign, line], at): Detail[] => {
     if (sign !== '=') return [[sign, line.join(': ')]]
-    return line[0] === 'content' && isNearChangedContent(at) ? [['', line.join(': ')]] : []
+    const isContext =
+      (line[0] === 'content' && isNearChangedContent(at)) || placesInsertion(at, line)
+    return isContext ? [['', line.join(': ')]] : []
   })
   const heading = (after ?? before)?.heading
   return heading && lines.length > 0 ? [heading, ...lines] : []
@@ -84,8 +96,14 @@ function compareSections(before: Section | undefined, after: Section | undefined
 const keyOf = ([label, value]: Detail): string =>
   `${label}: ${label === 'content' ? value.replace(/:\d+: /, '\0') : value}`
 
-const show = (section: Section): Detail[] =>
-  withoutLines(linesOf(section), section.repeats).map(explain)
+/** A repeated line is left out only if the other lines leave no doubt about it. */
+function show(section: Section): Detail[] {
+  const names = section.container ? listAmbiguousNames(section.container) : []
+  return [
+    ...withoutLines(linesOf(section), names.length === 0 ? section.repeats : []).map(explain),
+    ...names.map((name): Detail => ['exact name', JSON.stringify(name)]),
+  ]
+}
 
 export function explain([label, value]: Line): Detail {
   if (label === 'eigenx.toml' && value === 'container_guard.hosts = []')
