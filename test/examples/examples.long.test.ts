@@ -116,6 +116,15 @@ describe('on the simulator', { timeout: PATIENCE_MS }, () => {
     })
   })
 
+  test('the ledger’s demo prints what the page shows', async () => {
+    await bundleExample('ledger/demo.ts', folder)
+    const page = await readFile(join(EXAMPLES, 'README.md'), 'utf8')
+    expect(await run('eigenx-tee sim run --container plain -- npx tsx ledger/demo.ts')).toEqual({
+      code: 0,
+      output: /^Credit 100[^`]+/m.exec(page)?.[0],
+    })
+  })
+
   test('an EigenCompute app finds the mnemonic in its environment', async () => {
     const client = createClient({ endpoint: join(folder, '.eigenx-sim/eigenx.sock') })
     const command = 'sh eigencompute/with-mnemonic.sh printenv MNEMONIC'

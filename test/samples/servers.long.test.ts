@@ -98,12 +98,20 @@ test.runIf(runsWith('weed'))(
       }),
       replace: [
         ['https://s3.example.com', config.endpoint],
-        ["bucket: 'my-app'", `bucket: '${bucket}'`],
+        ["'my-app'", `'${bucket}'`],
+        // Another pod saves between two saves of this pod.
+        [
+          /^await save\(\).*/gm,
+          `await save(); await save()
+          await s3.putObject({ ...object, Body: await buffer(state.encrypt('app.db', db.serialize())) })
+          globalThis.conflict = await save().catch(({ name }) => name)`,
+        ],
       ],
       result: `[await text(await reports.get('2026/march.csv')), await sessions.get('alice'), csv,
-        new Database(await buffer(await state.get('app.db'))).prepare('SELECT item FROM orders').get()]`,
+        new Database(await buffer(state.decrypt('app.db', (await s3.getObject(object)).Body))).prepare('SELECT item FROM orders').get(),
+        conflict]`,
     })
-    expect(result).toEqual(['a,b\n', '{"cart":3}', 'a,b\n', { item: 'bicycle' }])
+    expect(result).toEqual(['a,b\n', '{"cart":3}', 'a,b\n', { item: 'bicycle' }, 'PreconditionFailed'])
   },
   TIMEOUT_MS,
 )
