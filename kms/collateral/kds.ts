@@ -1,6 +1,7 @@
 /**
  * Fetches VCEKs from AMD's Key Distribution Service: one request at a time, in the order of
- * `kds-queue.ts`, pausing after every request that verified no report.
+ * `kds-queue.ts`, pausing after every request that verified no report. An unknown chip is not requested
+ * again for ten minutes. After an error or a 429, the pause follows `Retry-After` or `BACKOFF`.
  * @module
  */
 import type { SnpTrustAnchors } from '../../certs/amd/anchors.ts'
