@@ -60,7 +60,7 @@ export const SETTING_CODES: Entries = {
   ],
   INSPECT: [
     'This predicts the verdict that users will get from `inspect`. A release that exposes the key fails until the app rotates its key.',
-    'Before you publish, remove any [setting that fails](../how-to/verify-an-app.md#settings-that-fail).',
+    'Before you publish, remove any [setting that fails](../security/releases-and-verdicts.md#settings-that-fail).',
   ],
   MASTER_KEY_NOT_PINNED: [
     '`eigenx.toml` has no master public key, so each pod trusts what it reads from the chain at its start.',
