@@ -100,7 +100,8 @@ describe.each([
     expect(await run(offered, DISHONEST)).toMatchObject(unknown(500))
   })
 
-  test.runIf(flags.repositories.length > 0)('accepted digests do not replace --repo', async () => {
+  if (flags.repositories.length === 0) return
+  test('accepted digests do not replace --repo', async () => {
     resources.delete(`referrers/${APP}`)
     const { offered, title } = await run()
     expect(title).toBe('Verification failed')
