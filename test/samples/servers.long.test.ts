@@ -111,7 +111,13 @@ test.runIf(runsWith('weed'))(
         new Database(await buffer(state.decrypt('app.db', (await s3.getObject(object)).Body))).prepare('SELECT item FROM orders').get(),
         conflict]`,
     })
-    expect(result).toEqual(['a,b\n', '{"cart":3}', 'a,b\n', { item: 'bicycle' }, 'PreconditionFailed'])
+    expect(result).toEqual([
+      'a,b\n',
+      '{"cart":3}',
+      'a,b\n',
+      { item: 'bicycle' },
+      'PreconditionFailed',
+    ])
   },
   TIMEOUT_MS,
 )

@@ -185,6 +185,7 @@ async function visit(facts: AppFacts, { env, workload }: ReturnType<typeof publi
       data: utf8ToBytes(nonceStatement(nonce)),
       environment: { sha256: claimOf(env), mnemonic: 'derived' },
       ...{ vouchedBy: 'launch', enforcesInitdata: true, boot: 'hardened', details: [] },
+      isInGrace: false,
     }),
   })
   return { ...pod, rows: rows.slice(0, 1) }
