@@ -203,20 +203,34 @@ test('the client loads with import and with require', async () => {
     expect((await run('node', code, { cwd: project })).stdout).toBe('function\n')
 })
 
-test('every entry survives an app that is bundled as CommonJS', async () => {
-  const names = [
-    'eigenx-tee-sdk',
-    ...['tls', 'peers', 'pkcs12'].map((at) => `eigenx-tee-sdk/${at}`),
-  ]
-  const contents = names.map((name) => `console.log(Object.keys(require('${name}')).length)`)
-  await build({
-    stdin: { contents: contents.join('\n'), resolveDir: project },
-    bundle: true,
-    platform: 'node',
-    outfile: join(project, 'app.cjs'),
-  })
-  const { stdout } = await run('node', ['app.cjs'], { cwd: project })
-  expect(stdout).toMatch(/^([1-9]\n){4}$/)
+const SDK_ENTRIES = Object.entries(manifest.exports).flatMap(([entry, target]) =>
+  JSON.stringify(target).includes('"./dist/sdk/') ? join('eigenx-tee-sdk', entry) : [],
+)
+
+test.each(SDK_ENTRIES)('%s bundles and loads without optional libraries', async (entry) => {
+  for (const format of ['cjs', 'esm'] as const) {
+    const outfile = join(project, format === 'cjs' ? 'bundled.cjs' : 'bundled.mjs')
+    const contents = `import * as all from '${entry}'; console.log(Object.keys(all).length)`
+    const { warnings } = await build({
+      stdin: { contents, resolveDir: project },
+      bundle: true,
+      platform: 'node',
+      format,
+      outfile,
+      nodePaths: entry.endsWith('/viem') ? [join(ROOT, 'node_modules')] : [],
+    })
+    expect(warnings).toEqual([])
+    expect(Number((await run('node', [outfile])).stdout)).toBeGreaterThan(0)
+  }
+})
+
+test.each([
+  ['toSolanaKeypair', '@solana/web3.js'],
+  ['toSolanaSigner', '@solana/kit'],
+])('without its library, %s names the package', async (name, library) => {
+  const use = `import { ${name} } from 'eigenx-tee-sdk/solana'; await ${name}({})`
+  const ended = run('node', ['--input-type=module', '-e', use], { cwd: project })
+  await expect(ended).rejects.toThrow(`npm install ${library}`)
 })
 
 test('without acme-client, ordering a certificate names the package', async () => {
