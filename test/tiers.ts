@@ -48,6 +48,7 @@ export const LONG_TESTS: Readonly<Record<'extended' | 'system' | 'devnet', reado
     'e2e/new-network.',
     'e2e/platforms.',
     'e2e/pruned.',
+    'e2e/week.',
     'examples/generated-clients.',
     'helper/containers/restarts.',
     'samples/other-languages.',

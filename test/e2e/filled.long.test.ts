@@ -24,6 +24,8 @@ const SCRIPT = [
   'echo DB_PASSWORD=second-value > .env',
   'cli deploy --env-file .env',
   'echo "second $(cli sim run -- printenv DATABASE_URL)"',
+  'rm .env; cli sim upgrade',
+  'echo "own $(cli sim run -- printenv DATABASE_URL)"',
 ].join('\n')
 
 test('the password is filled in, and cannot change the URL’s host', async () => {
@@ -38,12 +40,14 @@ test('the password is filled in, and cannot change the URL’s host', async () =
     `CLI=${cli}`,
   ]
   const sim = [process.execPath, '--', cli, 'sim', '--operators', '2', '--', 'sh', '-ec', SCRIPT]
-  const { stdout } = await run('env', [...variables, ...sim], join(home, 'app'))
-  expect(stdout.match(/^(?:first|files|refused|second)\b.*/gm)).toEqual([
+  const { stdout, stderr } = await run('env', [...variables, ...sim], join(home, 'app'))
+  expect(stdout.match(/^(?:first|files|refused|second|own)\b.*/gm)).toEqual([
     'first postgres://app:example-value@localhost/app',
     'files 0',
     'refused',
     'second postgres://app:second-value@localhost/app',
+    'own postgres://app:stand-in@localhost/app',
   ])
+  expect(stderr).toMatch(/variables are out of date.*not those of this folder’s app.*"stand-in"/s)
   expect(stdout).toContain('DB_PASSWORD could change the text around')
 }, 600_000)

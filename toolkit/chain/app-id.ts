@@ -50,7 +50,7 @@ export async function namedAppId(chain: Registry, sender: Address, name: string)
   const app = await appIdOf(chain, sender, saltOfName(checkAppName(name)))
   if (await isFree(chain, app)) return app
   throw new UsageError(
-    `${sender} has an app named ${name} already: choose another name, or work on that app with "init --app-id ${app}"`,
+    `${sender} has an app named ${name} already: choose another name. Only if this folder’s releases should replace that app’s, use "init --app-id ${app}"`,
   )
 }
 

@@ -5,10 +5,9 @@ import { printable } from '../../sdk/node/printable.ts'
 import { KEY_VARIABLE, readSender, type SignerOptions } from '../chain/app-chain.ts'
 import type { Io } from '../io.ts'
 import { readNetwork } from '../network/open.ts'
-import { isSimulatorState } from '../release/folder/neighbours.ts'
 import { SIMULATED_CLASS } from '../release/prepare/volume.ts'
 import { SECRETS_KEY } from '../secrets/keys.ts'
-import { defaultState } from '../sim/default-state.ts'
+import { findSimulatorState } from '../sim/find-state.ts'
 import { shorten, shortenPath } from '../terminal.ts'
 
 const HOME = dirname(SECRETS_KEY)
@@ -35,23 +34,6 @@ export async function findDefaultSigner(
   if (own?.runtimeClass === SIMULATED_CLASS && own.masterPublicKey === masterPublicKey) return {}
   const names = await io.listFolder(HOME).catch(() => undefined)
   return names?.includes('owner.key') ? { keyFile: join(HOME, 'owner.key') } : {}
-}
-
-/** The simulator's network file names roots in its state folder, so a copy of that file leads there too. */
-async function findSimulatorState(
-  io: Io,
-  { state = defaultState(), network = 'network.toml' }: Options,
-  masterPublicKey: string | undefined,
-): Promise<string | undefined> {
-  const read = (path: string) => readNetwork(io, path).catch(() => undefined)
-  const development = network === '-' ? undefined : (await read(network))?.config.development
-  const roots = Object.values(development ?? {}).filter((value) => typeof value === 'string')
-  for (const folder of [state, ...[network, ...roots].map(dirname)]) {
-    if (!(await isSimulatorState(io, folder))) continue
-    const own = (await read(join(folder, 'network.toml')))?.masterPublicKey
-    if (own !== undefined && own === masterPublicKey) return folder
-  }
-  return undefined
 }
 
 /** @returns `undefined` if no key will sign, or if the key is unusable, which the step that needs it reports. */

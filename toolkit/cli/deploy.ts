@@ -15,12 +15,15 @@ import { describeMissingFlags, jsonNameOf } from '../release/publish/outcome-tex
 import { openKubectl } from '../release/rollout/kubectl.ts'
 import { fold } from '../release/rollout/quote.ts'
 import { describeWallet } from '../release/rollout/wallet.ts'
+import { LockedOutError } from '../secrets/open.ts'
 import { readSettings, settingsPath } from '../settings/settings.ts'
-import { findSimulator } from '../sim/deploy-target.ts'
+import { findSimulator, OtherSimulatorError, rethrowWithSimulator } from '../sim/deploy-target.ts'
+import { noteOutdatedShell } from '../sim/shell.ts'
 import { readDefaultProviders } from './default-providers.ts'
 import { describeSigner, findDefaultSigner } from './default-signer.ts'
 import { adviseFindings, rethrowWithSettings } from './deploy-advice.ts'
 import { createPlanPrinter } from './deploy-plan.ts'
+import { adviseLostKey, adviseOtherSimulator, adviseTakenId } from './recovery-steps.ts'
 import { openStandingWarnings } from './standing-warnings.ts'
 
 type Flags = DeployOptions & { context?: string; state?: string; json: boolean; verbose?: boolean }
@@ -45,8 +48,16 @@ export async function runDeploy(given: Io, flags: Flags): Promise<ExitCode> {
   const isBrief = given.isTerminal === true && !flags.verbose && !flags.dryRun
   const io = { ...given, isBrief }
   const config = await readAppConfig(io)
+  const rethrowWithSteps = async (error: unknown): Promise<never> => {
+    if (error instanceof OtherSimulatorError)
+      error.message = await adviseOtherSimulator(io, config, flags, error.state)
+    if (error instanceof LockedOutError) error.message += `\n${await adviseLostKey(io, flags)}`
+    throw error
+  }
   const simulator =
-    flags.context === undefined ? await findSimulator(io, config, FOLDER, flags) : undefined
+    flags.context === undefined
+      ? await findSimulator(io, config, FOLDER, flags).catch(rethrowWithSteps)
+      : undefined
   const standing = isBrief ? await openStandingWarnings(io, config.appId) : undefined
   const settings = await readSettings(io, settingsPath(undefined))
   const { flush, ...printers } = createPlanPrinter(io, flags, settings, standing)
@@ -57,9 +68,11 @@ export async function runDeploy(given: Io, flags: Flags): Promise<ExitCode> {
     defaultProviders: simulator?.rpcUrls ?? (await readDefaultProviders(io)),
     ...printers,
   }
-  const target =
-    simulator?.target ??
-    (await openCluster(io, await openKubectl(flags.context, showKubectl(io)), FOLDER, options))
+  const findKubectl = () =>
+    openKubectl(flags.context, showKubectl(io)).catch((error) =>
+      rethrowWithSimulator(io, config, error),
+    )
+  const target = simulator?.target ?? (await openCluster(io, await findKubectl(), FOLDER, options))
   const { name } = target
   const signer = await describeSigner(options, isBrief)
   io.err(
@@ -68,7 +81,10 @@ export async function runDeploy(given: Io, flags: Flags): Promise<ExitCode> {
     ),
   )
 
-  const result = await deploy(io, config, target, options).catch(rethrowWithSettings).finally(flush)
+  const result = await deploy(io, config, target, options)
+    .catch(rethrowWithSettings)
+    .catch(rethrowWithSteps)
+    .finally(flush)
   const { status, findings, reasons, wallet, publication } = result
   if (status !== 'refused') await standing?.save(findings)
   const { changes = [], missingFlags = [], batch, view } = publication ?? {}
@@ -84,14 +100,18 @@ export async function runDeploy(given: Io, flags: Flags): Promise<ExitCode> {
   const done = `Release ${release} of app ${app} is ${status === 'deployed' ? 'deployed, and its pod has its key' : status}.`
   // A failure ends with its reason.
   if (!isSuccess && wallet?.kind === 'verified') say(describeWallet(wallet, isBrief))
+  const isTaken =
+    missingFlags.includes('--replace-app') &&
+    changes.some(({ subject, requires }) => subject === 'app' && requires === '--replace-app')
   say(
     publication?.status === 'refused'
-      ? `No file was changed. ${describeMissingFlags(publication)}`
+      ? `No file was changed. ${isTaken ? await adviseTakenId(io, config, flags, simulator?.state) : describeMissingFlags(publication)}`
       : (SENTENCES[status] ?? done),
   )
   for (const reason of lock ? [describeTimelock(lock)] : reasons)
     say(fold(printableLines(reason.replace(/^/gm, '  ')), process.stderr.columns))
   if (isSuccess && wallet !== undefined) say(describeWallet(wallet, isBrief))
+  if (status === 'deployed' && simulator) await noteOutdatedShell(io, simulator.state)
   if (flags.envFile === undefined && findings.some(({ code }) => code === 'SEALED_VALUE_UNKNOWN'))
     io.err('To seal the secrets of a .env file, pass --env-file .env')
   const json = {

@@ -3,6 +3,7 @@
 import { isAbsolute, join, relative } from 'node:path'
 import { RPC_VARIABLE } from '../../kms/network/providers.ts'
 import { shellWord } from '../../sdk/node/shell.ts'
+import type { SignerOptions } from '../chain/app-chain.ts'
 import { type Io, readIfThere, UsageError } from '../io.ts'
 import { readNetwork } from '../network/open.ts'
 import { tellUser, withNoticesLast } from '../notices.ts'
@@ -75,8 +76,8 @@ const formatEnvFile = (file: string | undefined, folder: string): string =>
   file === undefined ? '' : ` --env-file ${shellWord(file === '-' ? file : relative(folder, file))}`
 
 /** The signer's flags again, for a command that runs in `folder`. A Web3Signer's URL may hold a password. */
-function formatSigner(
-  { from, web3signer, web3signerKey = '', keyFile }: InitAppOptions,
+export function formatSigner(
+  { from, web3signer, web3signerKey = '', keyFile }: SignerOptions,
   folder: string,
 ): string {
   if (from !== undefined) return ` --from ${shellWord(from)}`

@@ -99,6 +99,6 @@ export function checkUsable(folder: string, secrets: StoredSecrets, config: Eige
   const isImported = hasEntry(secrets, MNEMONIC)
   if (config.mnemonic !== undefined && isImported === (config.mnemonic === 'derived'))
     throw new UsageError(
-      `eigenx.toml has mnemonic = "${config.mnemonic}", but ${folder} has ${isImported ? 'a' : 'no'} secret ${MNEMONIC}; correct that line if needed, and run "release prepare" again`,
+      `eigenx.toml has mnemonic = "${config.mnemonic}", but ${folder} has ${isImported ? 'a' : 'no'} secret ${MNEMONIC}; ${isImported ? 'correct that line if needed, and run "release prepare" again' : `to keep the app’s wallet, run "secrets set ${MNEMONIC}" with the same mnemonic. Writing "derived" there gives the app another wallet`}`,
     )
 }

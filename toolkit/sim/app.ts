@@ -43,6 +43,10 @@ export type PublishedApp = {
   initdata: Initdata
   /** The names that the status page lists. */
   secrets?: readonly string[]
+  /** Those of the secrets whose values are stand-ins. */
+  standIns?: readonly string[]
+  /** The folder of the app's sources. */
+  folder?: string | undefined
 }
 
 export type PublishInput = {

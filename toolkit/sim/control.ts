@@ -15,6 +15,8 @@ import { equalBytes, utf8ToBytes } from '../../sdk/bytes.ts'
 import { isEigenxError } from '../../sdk/errors.ts'
 import { requestBytes } from '../../sdk/http/node-http.ts'
 import { type ExitCode, type Io, UsageError } from '../io.ts'
+import { formatStart } from './default-state.ts'
+import type { PodFacts } from './whose-values.ts'
 
 export const SOCKET = 'sim.sock'
 const MAX_RESPONSE_BYTES = 1024 * 1024
@@ -39,6 +41,8 @@ export type SimControls = {
   view: () => Promise<object>
   /** A container's variables, secrets included. Served on the socket only, never to the page. */
   environment?: (container: string, isProcess: boolean) => Promise<Record<string, string>>
+  /** Served on the socket only. */
+  pod?: () => PodFacts
 }
 
 /** @throws UsageError where a simulator runs already; EigenxError CONFIG_INVALID */
@@ -79,6 +83,7 @@ function createSocketApi(controls: SimControls): Hono {
     .post('/container-environment', async (c) =>
       c.json((await controls.environment?.(await c.req.text(), false)) ?? {}),
     )
+    .post('/pod', (c) => (controls.pod ? c.json(controls.pod()) : c.notFound()))
     .route('/', createApi(controls))
 }
 
@@ -158,7 +163,7 @@ export async function commandSimulator(
 /** @throws UsageError if no simulator runs */
 export async function callSimulator(
   state: string,
-  name: SimCommand | EnvironmentRoute,
+  name: SimCommand | EnvironmentRoute | 'pod',
   argument: string,
 ): Promise<{ isOk: boolean; text: string }> {
   const reply = await requestBytes({
@@ -171,7 +176,7 @@ export async function callSimulator(
     peer: 'the simulator',
   }).catch((error: unknown) => {
     if (!isEigenxError(error, 'AGENT_UNREACHABLE')) throw error
-    throw new UsageError(`no simulator runs in ${state}: start it with "eigenx-tee sim"`)
+    throw new UsageError(`no simulator runs in ${state}: start it with "${formatStart(state)}"`)
   })
   return { isOk: reply.status === 200, text: new TextDecoder().decode(reply.body) }
 }

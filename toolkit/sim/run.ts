@@ -74,15 +74,6 @@ export function containerEndpoint(
   return listed.some((one) => one === name) ? podSocketOf(socketPath) : url
 }
 
-/** @returns The command's exit status, as a shell reports it. @throws UsageError */
-export async function runWithPod(
-  state: string,
-  command: readonly string[],
-  container = '',
-): Promise<number> {
-  return runCommand(command, await readEnvironment(state, 'environment', container))
-}
-
 /** @throws UsageError */
 export async function readEnvironment(
   state: string,
@@ -97,7 +88,7 @@ export async function readEnvironment(
 /** @returns The command's exit status, as a shell reports it. @throws UsageError */
 export async function runCommand(
   [program = '', ...args]: readonly string[],
-  variables: Readonly<Record<string, string>>,
+  variables: Readonly<Record<string, string | undefined>>,
 ): Promise<number> {
   const child = spawn(program, args, {
     stdio: 'inherit',

@@ -1,4 +1,5 @@
 /** The pod of `eigenx-tee sim`, and the commands that act on the pod and its devnet. @module */
+import { dirname } from 'node:path'
 import { formatEther } from 'viem'
 import { bytesToHex, equalBytes } from '../../sdk/bytes.ts'
 import { appAddress } from '../../sdk/chain/release.ts'
@@ -7,6 +8,7 @@ import { isEigenxError, type OperatorRefusal } from '../../sdk/errors.ts'
 import { renderReport } from '../inspect/html.ts'
 import { toWorkload } from '../inspect/releases.ts'
 import { UsageError } from '../io.ts'
+import { formatNotice } from '../notices.ts'
 import type { readPublishableFolder } from '../release/folder/folder.ts'
 import { listStored } from '../secrets/listing.ts'
 import { createPaint, describeFindings, needsAttention } from '../terminal.ts'
@@ -21,6 +23,7 @@ import { openPlatform, type Reader, startReader } from './platform.ts'
 import { readHistory, type releasePod } from './pod-release.ts'
 import { containerEndpoint, containerEnvironment } from './run.ts'
 import { openVolume, type SimulatedVolume } from './volume.ts'
+import { describeStandIns, type PodFacts } from './whose-values.ts'
 
 /** 100 ether, in wei. */
 const WALLET_BALANCE = `0x${(100n * 10n ** 18n).toString(16)}`
@@ -157,6 +160,7 @@ export async function createSimulator(
         imageDigest: content.imageDigest,
         initdata,
         prepared,
+        folder: dirname(path),
         secrets: listStored(secrets).map(({ name }) => name),
       }
       return [...(await boot(`The pod now runs app ${config.appId}.`)), ...(await fundIfNew())]
@@ -258,7 +262,15 @@ export async function createSimulator(
         initdata: [toWorkload(app.initdata)],
       }),
     )
+  const describePod = (): Omit<PodFacts, 'given'> => ({
+    appId: app.appId,
+    masterPublicKey: bytesToHex(genesis.masterPublicKey),
+    isOwn: app.appId.toLowerCase() === devnet.app.appId.toLowerCase(),
+    folder: app.folder,
+    standIns: app.standIns ?? [],
+  })
   return {
+    describePod,
     commands,
     view,
     report,
@@ -269,8 +281,8 @@ export async function createSimulator(
   }
 }
 
-/** Lists the warnings of `release prepare`, except those about the simulator's own configuration. */
-export function describeWarnings({ prepared }: PublishedApp): string[] {
+/** Lists the stand-ins, and the warnings of `release prepare` except those about the simulator's own configuration. */
+export function describeWarnings({ prepared, standIns = [] }: PublishedApp): string[] {
   const own = prepared.findings.filter(
     (finding) =>
       needsAttention(finding) &&
@@ -279,5 +291,8 @@ export function describeWarnings({ prepared }: PublishedApp): string[] {
       // The reviews would be those of the simulator's made-up images.
       (finding.code !== 'INSPECT' || finding.failsInspection),
   )
-  return describeFindings(own, createPaint(false))
+  return [
+    ...describeFindings(own, createPaint(false)),
+    ...describeStandIns(standIns).map((notice) => formatNotice(notice)),
+  ]
 }

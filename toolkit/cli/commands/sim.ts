@@ -5,7 +5,6 @@ import { type Command, Option } from '@commander-js/extra-typings'
 import { help } from '../../../sdk/node/commands.ts'
 import { PLATFORM_ROWS } from '../../../sdk/wire/platforms.ts'
 import type { ExitCode } from '../../io.ts'
-import { defaultState } from '../../sim/default-state.ts'
 import { between, type Context, VERBOSE_OPTION } from './context.ts'
 
 const RUNNING_STATE = [
@@ -89,8 +88,10 @@ export function addSimCommands(program: Command, { io, exit }: Context): void {
     })
 
   // `sim` has the same option and consumes it first.
-  const runningState = (): string =>
-    sim.getOptionValueSource('state') === 'default' ? defaultState() : sim.opts().state
+  const runningState = async (): Promise<string> =>
+    sim.getOptionValueSource('state') === 'default'
+      ? (await import('../../sim/find-state.ts')).chooseState(io)
+      : sim.opts().state
 
   sim
     .command('run')
@@ -110,14 +111,9 @@ export function addSimCommands(program: Command, { io, exit }: Context): void {
         '$ eigenx-tee sim run --engine docker -- -p 127.0.0.1:8080:8080 my-app',
       ),
     )
-    .action(async (command, { container, engine }) => {
-      const state = runningState()
-      const status = await (engine === undefined
-        ? (await import('../../sim/run.ts')).runWithPod(state, command, container)
-        : (await import('../../sim/container.ts')).runContainer(
-            { engine, state, container },
-            command,
-          ))
+    .action(async (command, options) => {
+      const { runWithPod } = await import('../../sim/shell.ts')
+      const status = await runWithPod(io, await runningState(), command, options)
       // Passes on the child's exit code.
       exit(status as ExitCode)
     })
@@ -133,7 +129,11 @@ export function addSimCommands(program: Command, { io, exit }: Context): void {
       const { commandSimulator } = await import('../../sim/control.ts')
       // The simulator may have another working directory.
       const argument = name === 'apply' ? resolve(command.args[0] ?? 'release') : command.args[0]
-      exit(await commandSimulator(io, runningState(), name, argument))
+      const state = await runningState()
+      const status = await commandSimulator(io, state, name, argument)
+      if (status === 0 && (name === 'upgrade' || name === 'apply'))
+        await (await import('../../sim/shell.ts')).noteOutdatedShell(io, state)
+      exit(status)
     })
   }
   control(

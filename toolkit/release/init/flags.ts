@@ -32,16 +32,22 @@ export function checkNameFlags({ name, appId }: InitAppOptions): void {
 
 /**
  * `init` keeps existing release settings, so it refuses a flag that would change them.
+ * @param isComplete - The folder has a manifest and guarded start, so `--image` affects only eigenx.toml.
  * @throws UsageError
  */
-export function refuseSettingFlags(options: InitAppOptions, settingsPath: string): void {
+export function refuseSettingFlags(
+  options: InitAppOptions,
+  settingsPath: string,
+  isComplete: boolean,
+): void {
   const flags = [
     ['--method', options.method, ', so set methods there'],
     ['--project', options.project, ', so set machines there'],
     ['--logs-to', options.logsTo, ', so set prepare.logs_to there'],
     ['--helper-access', options.helperAccess, ', so set prepare.helper_access there'],
-    ['--image', options.image, '; nothing was overwritten'],
+    ['--image', isComplete ? undefined : options.image, '; nothing was overwritten'],
     ['--compose', options.compose, '; nothing was overwritten'],
+    ['--https', options.https, ', so set prepare.https there'],
     ['--disclose', options.disclose, ', so set disclose there'],
   ] as const
   for (const [flag, value, advice] of flags)

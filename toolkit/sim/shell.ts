@@ -1,0 +1,66 @@
+/** Compares the caller's folder and variables with the pod of a running simulator. @module */
+import { resolve } from 'node:path'
+import { shellWord } from '../../sdk/node/shell.ts'
+import { type Io, UsageError } from '../io.ts'
+import { noteUser, tellUser } from '../notices.ts'
+import { DEFAULT_ENV_FILE, DEFAULT_MANIFEST } from '../release/prepare/deployment.ts'
+import { runContainer } from './container.ts'
+import { callSimulator } from './control.ts'
+import { chooseState, findFolderApp } from './find-state.ts'
+import { readEnvironment, runCommand } from './run.ts'
+import { markPrompt } from './shell-prompt.ts'
+import { describeValues, listInherited, listOutdated, type PodFacts } from './whose-values.ts'
+
+// biome-ignore lint/style/noProcessEnv: a command inherits the caller's environment
+const inherited = (): NodeJS.ProcessEnv => process.env
+
+/** @returns `undefined` from the simulator of a version before 0.11.0. */
+async function readPod(state: string): Promise<PodFacts | undefined> {
+  const { isOk, text } = await callSimulator(state, 'pod', '')
+  return isOk ? JSON.parse(text) : undefined
+}
+
+/** Empty if a command finds this simulator by itself. */
+const formatStateFlag = async (io: Io, state: string): Promise<string> =>
+  resolve(await chooseState(io)) === resolve(state) ? '' : ` --state ${shellWord(resolve(state))}`
+
+/** `sim run`. @returns The command's exit status, as a shell reports it. @throws UsageError */
+export async function runWithPod(
+  io: Io,
+  state: string,
+  command: readonly string[],
+  { container = '', engine }: { container?: string; engine?: string },
+): Promise<number> {
+  const pod = await readPod(state)
+  if (pod !== undefined) {
+    const names = (await io.listFolder('.').catch(() => undefined)) ?? []
+    const isProject = [DEFAULT_MANIFEST, DEFAULT_ENV_FILE].some((name) => names.includes(name))
+    const isOther = isProject && pod.folder !== resolve('.')
+    const [app, flag] = [await findFolderApp(io), await formatStateFlag(io, state)]
+    for (const notice of describeValues(pod, app, isOther, flag)) tellUser(io, notice)
+  }
+  if (engine !== undefined) return runContainer({ engine, state, container }, command)
+  // Otherwise the shell of `sim -- bash` would pass on the secrets of an earlier pod.
+  const earlier = pod ? listInherited(pod, inherited()) : []
+  return runCommand(command, {
+    ...Object.fromEntries(earlier.map((name) => [name, undefined])),
+    ...markPrompt(command),
+    ...(await readEnvironment(state, 'environment', container)),
+  })
+}
+
+/** After a command has replaced the pod. That command has succeeded, even if a variable cannot be read. */
+export async function noteOutdatedShell(io: Io, state: string): Promise<void> {
+  try {
+    const pod = await readPod(state)
+    const current = await readEnvironment(state, 'environment', '')
+    if (pod === undefined || listOutdated(pod, inherited(), current).length === 0) return
+  } catch (error) {
+    if (error instanceof UsageError) return
+    throw error
+  }
+  noteUser(
+    io,
+    `this shell’s variables are out of date. For a shell with the pod’s wallet and secrets:\n  eigenx-tee sim run${await formatStateFlag(io, state)} -- bash`,
+  )
+}
