@@ -21,9 +21,15 @@ const noColor = process.env.NO_COLOR !== undefined && process.env.NO_COLOR !== '
 async function ask(question: string): Promise<string | undefined> {
   const { createInterface } = await import('node:readline')
   const lines = createInterface({ input: process.stdin, output: process.stdout })
+  // A Ctrl-D from before the question arrives as NUL, once readline has put the terminal into raw mode.
+  const closeAtEnd = (key: string | undefined): void => {
+    if (key === '\0') lines.close()
+  }
+  process.stdin.on('keypress', closeAtEnd)
   const answer = await new Promise<string | undefined>((resolve) => {
     lines.once('close', () => resolve(undefined)).question(question, resolve)
   })
+  process.stdin.off('keypress', closeAtEnd)
   lines.close()
   if (answer === undefined) process.stdout.write('\n')
   return answer
