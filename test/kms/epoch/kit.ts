@@ -181,9 +181,10 @@ export async function boot(world: World, sim: SimNode): Promise<void> {
   sim.restarts += 1
   if (sim.fuse <= 0) sim.fuse = Number.POSITIVE_INFINITY
   try {
-    const parts = await loadEpochParts(depsOf(world, sim), optionsOf(world, sim))
+    const driver = sim.driver ?? { loadEpochParts, createEpochNode }
+    const parts = await driver.loadEpochParts(depsOf(world, sim), optionsOf(world, sim))
     sim.node = {
-      ...createEpochNode(parts),
+      ...driver.createEpochNode(parts),
       countEntries: () => countEntries(parts),
       cache: parts.cache,
     }

@@ -4,9 +4,18 @@
  */
 import { ATTACK_NAMES } from '../../kms/epoch/byzantine/attacks.ts'
 import { MAINNET_DEPTH } from '../../kms/epoch/mainnet.ts'
+import { byzantinePlanOf } from './byzantine/plan.ts'
 import { diceOf, type Fault, type FaultKind, LOSS_KINDS, type Plan, planOf } from './plan.ts'
 
-export const FAMILIES = ['mixed', 'proposers', 'mainnet', 'disasters', 'lists', 'thief'] as const
+export const FAMILIES = [
+  'mixed',
+  'proposers',
+  'mainnet',
+  'disasters',
+  'lists',
+  'thief',
+  'byzantine',
+] as const
 export type Family = (typeof FAMILIES)[number]
 
 export function familyOf(seed: number): Family {
@@ -15,6 +24,7 @@ export function familyOf(seed: number): Family {
 
 export function planOfFamily(family: Family, seed: number, slots: number): Plan {
   if (family === 'mixed') return planOf(seed, slots)
+  if (family === 'byzantine') return byzantinePlanOf(seed, slots)
   const dice = diceOf(seed, family)
   const pick = <T>(items: readonly T[]): T => items[dice.below(items.length)] as T
   const isMainnet = family === 'mainnet'

@@ -11,6 +11,8 @@ import {
 } from '../../kms/epoch/kit.ts'
 import { MAINNET, mainnetStepMs } from '../../kms/epoch/mainnet.ts'
 import type { SimNode, World } from '../../kms/epoch/world.ts'
+import { isByzantinePlan } from './byzantine/plan.ts'
+import { liveUnderAttack } from './byzantine/run.ts'
 import { beginFault, type Undo, type Wait } from './faults.ts'
 import { createLedger, type Ledger } from './ledger.ts'
 import { beginLoss, type Copies, copyOf } from './losses.ts'
@@ -19,37 +21,10 @@ import { changeMembers, dismiss, isIn, register } from './membership.ts'
 import { type Fault, isLoss, isMemberChange, isRegistrarFault, type Plan } from './plan.ts'
 import { beginDisaster } from './recovery.ts'
 import { beginRegistrarFault, forgeBeforeRecovery } from './registrar.ts'
+import { countFault, countTurn, createReport, type RunReport } from './report.ts'
 import { createThief, type Thief } from './thief.ts'
 import { surplusOf } from './tidy.ts'
 import { createTrace, type Trace } from './trace.ts'
-
-export type RunReport = {
-  plan: Plan
-  epochs: number
-  /** What nodes reported, by event. */
-  events: Map<string, number>
-  turns: number
-  looks: number
-  /** Times that old ciphertexts were opened. */
-  opened: number
-  /**
-   * Outputs that were compared with the dealings that they name, and those whose bodies were never
-   * all to be seen at once.
-   */
-  compared: number
-  unseen: number
-  /** Outputs that had t members without a fault, so that I19 applied. */
-  served: number
-  /** Copied disks that I20 has seen become useless. */
-  uselessCopies: number
-  virtualSeconds: number
-  faults: Map<string, number>
-  /**
-   * The peak number of bodies, secrets and head bytes on a disk, and of entries in a node's memory.
-   */
-  most: { blobs: number; secrets: number; headBytes: number; memoryEntries: number }
-  failure: { slot: number; message: string; trace: readonly string[] } | undefined
-}
 
 /**
  * The allowed seconds without progress after the last fault: the longest fault and the recovery
@@ -81,6 +56,7 @@ type Run = {
 
 /** @param isDetailed - Whether the trace of a failure includes retries. */
 export async function live(plan: Plan, isDetailed = false): Promise<RunReport> {
+  if (isByzantinePlan(plan)) return liveUnderAttack(plan, isDetailed)
   const run = startRun(plan, isDetailed)
   let slot = 0
   try {
@@ -125,7 +101,7 @@ function startRun(plan: Plan, isDetailed: boolean): Run {
   if (plan.family === 'mainnet') world.checkpointLagSeconds = 3_600
   if (plan.hasProductionRatio) world.peerTimeoutMs = (world.options.vetoSeconds * 1000) / 30
   const ledger = createLedger(world)
-  const events = new Map<string, number>()
+  const report = createReport(plan)
   for (const sim of world.nodes.slice(0, plan.n)) ledger.registered.add(sim)
   register(world, ledger)
   if (plan.listLagSeconds) lagMemberLists(world, ledger, plan.listLagSeconds)
@@ -134,27 +110,12 @@ function startRun(plan: Plan, isDetailed: boolean): Run {
     ledger,
     copies: new Map(),
     thief: createThief(world),
-    trace: createTrace(world, events, isDetailed),
+    trace: createTrace(world, report.events, isDetailed),
     sealed: undefined,
     lastOpened: '',
     downSince: new Map(),
     open: [],
-    report: {
-      plan,
-      epochs: 0,
-      events,
-      turns: 0,
-      looks: 0,
-      opened: 0,
-      compared: 0,
-      unseen: 0,
-      served: 0,
-      uselessCopies: 0,
-      virtualSeconds: 0,
-      faults: new Map(),
-      most: { blobs: 0, secrets: 0, headBytes: 0, memoryEntries: 0 },
-      failure: undefined,
-    },
+    report,
   }
 }
 
@@ -244,7 +205,7 @@ async function beginDue(run: Run, waiting: Fault[], begun: number): Promise<void
     waiting.splice(waiting.indexOf(fault), 1)
     const undo = await begin(run, fault)
     const kind = undo === undefined ? `left out: ${fault.kind}` : fault.kind
-    report.faults.set(kind, (report.faults.get(kind) ?? 0) + 1)
+    countFault(report, kind)
     trace.note(`${undo === undefined ? 'left out' : 'begins'}: ${fault.kind}`)
     if (undo === undefined) continue
     run.open.push({ fault, undo, until: world.clock + fault.span * 1000 })
@@ -311,22 +272,9 @@ function isConverged(world: World, { registered, isLeaving, isExcused }: Ledger)
 
 function afterTurn(run: Run): void {
   const { world, ledger, report, trace } = run
-  report.turns += 1
-  report.looks = world.witness.looks
-  report.epochs = world.witness.history.length
-  report.compared = world.witness.compared
-  report.served = world.witness.served.size
-  report.unseen = report.epochs - report.compared - world.witness.unread.length
-  report.virtualSeconds = world.clock / 1000 - 1_800_000_000
   trace.look()
   dismiss(world, ledger)
-  for (const { medium, node } of world.nodes) {
-    const { most } = report
-    most.memoryEntries = Math.max(most.memoryEntries, node?.countEntries?.() ?? 0)
-    most.blobs = Math.max(most.blobs, medium.blobs.size)
-    most.secrets = Math.max(most.secrets, medium.secrets.size)
-    most.headBytes = Math.max(most.headBytes, medium.head?.length ?? 0)
-  }
+  countTurn(report, world)
   openOld(run)
 }
 

@@ -105,7 +105,7 @@ export type Fault = {
 export type Plan = {
   seed: number
   /** See `families.ts`. Absent: `mixed`. */
-  family?: 'proposers' | 'mainnet' | 'disasters' | 'lists' | 'thief'
+  family?: 'proposers' | 'mainnet' | 'disasters' | 'lists' | 'thief' | 'byzantine'
   /** Members at genesis, and operators in all. */
   n: number
   pool: number

@@ -1,6 +1,8 @@
 /** Shrinks a failing plan to fewer faults and slots with the same kind of failure. */
-import { live, type RunReport } from './life.ts'
+import { isByzantinePlan, simplerPlans } from './byzantine/plan.ts'
+import { live } from './life.ts'
 import type { Fault, Plan } from './plan.ts'
+import type { RunReport } from './report.ts'
 
 /** The time limit for shrinking. */
 const MAX_MS = 120_000
@@ -33,15 +35,24 @@ export async function shrink(failed: RunReport, run = live): Promise<RunReport> 
     best = smaller
     return true
   }
-  // Most failures come from what happened in their own slot.
-  const { slot } = failure
-  await isEnough(withFaults(best, (fault) => fault.slot === slot))
-  for (let size = Math.ceil(best.faults.length / 2); size >= 1; size = size === 1 ? 0 : size >> 1)
-    for (let from = 0; from < best.faults.length; ) {
-      const left = best.faults.filter((_, i) => i < from || i >= from + size)
-      if (!(await isEnough({ ...best, faults: left }))) from += size
-    }
-  await isEnough(compact(best))
+  if (isByzantinePlan(best)) {
+    const events = best.campaign.events.slice(0, best.slots)
+    let small = { ...best, campaign: { ...best.campaign, events } } as typeof best
+    best = small
+    for (let i = 0, next = simplerPlans(small)[0]; next; next = simplerPlans(small)[i])
+      if (await isEnough(next)) small = next
+      else i += 1
+  } else {
+    // Most failures come from what happened in their own slot.
+    const { slot } = failure
+    await isEnough(withFaults(best, (fault) => fault.slot === slot))
+    for (let size = Math.ceil(best.faults.length / 2); size >= 1; size = size === 1 ? 0 : size >> 1)
+      for (let from = 0; from < best.faults.length; ) {
+        const left = best.faults.filter((_, i) => i < from || i >= from + size)
+        if (!(await isEnough({ ...best, faults: left }))) from += size
+      }
+    await isEnough(compact(best))
+  }
   const detailed = await run(best, true)
   // A failure that does not repeat is reported as it first occurred.
   return detailed.failure === undefined ? failed : detailed

@@ -1,5 +1,7 @@
 /** The soak's output: a line for each run, a final table, and a failure with its smallest plan. */
-import type { RunReport } from './life.ts'
+import { isByzantinePlan } from './byzantine/plan.ts'
+import type { Plan } from './plan.ts'
+import type { RunReport } from './report.ts'
 
 export type Summary = {
   add(report: RunReport): void
@@ -20,6 +22,7 @@ export function createSummary(): Summary {
   const faults = new Map<string, number>()
   const events = new Map<string, number>()
   const sizes = new Map<number, number>()
+  const waits = new Map<string, { part: number; text: string }>()
   const seeds: number[] = []
   const sums = {
     epochs: 0,
@@ -53,6 +56,12 @@ export function createSummary(): Summary {
       for (const key of ['blobs', 'secrets', 'headBytes', 'memoryEntries'] as const)
         most[key] = Math.max(most[key], report.most[key])
       sizes.set(report.plan.n, (sizes.get(report.plan.n) ?? 0) + 1)
+      for (const [what, { seconds, limit }] of report.waits ?? [])
+        if (seconds / limit > (waits.get(what)?.part ?? 0))
+          waits.set(what, {
+            part: seconds / limit,
+            text: `${seconds} s of ${limit} s, seed ${report.plan.seed}`,
+          })
       merge(faults, report.faults)
       merge(events, report.events)
     },
@@ -68,6 +77,7 @@ export function createSummary(): Summary {
         `${sums.served} outputs had t members without a fault, and were checked for service`,
         `${sums.uselessCopies} copied disks were seen to become useless to their thief`,
         `largest disk: ${most.blobs} bodies, ${most.secrets} secrets, a head of ${most.headBytes} bytes; largest memory: ${most.memoryEntries} things beside the state`,
+        ...[...waits].map(([what, { text }]) => `worst time under attack, ${what}: ${text}`),
         `\nlives by members at genesis: ${[...sizes]
           .sort(([a], [b]) => a - b)
           .map(([n, count]) => `${count} of ${n}`)
@@ -89,15 +99,29 @@ function table(counts: ReadonlyMap<string, number>): string {
     .join('\n')
 }
 
-export function describeFailure({ plan, failure }: RunReport): string {
-  const { seed, n, depth, faults } = plan
+function describePlan(plan: Plan): string[] {
+  if (isByzantinePlan(plan)) {
+    const { steps, ...rest } = plan.campaign
+    return [
+      `with ${steps.length} steps:`,
+      ...[...steps, rest].map((part) => `  ${JSON.stringify(part)}`),
+    ]
+  }
+  const { faults } = plan
   return [
-    `\nseed ${seed}, ${n} members at first, ${depth} blocks not final: ${failure?.message}`,
     `with ${faults.length} faults:`,
     ...faults.map(
       ({ slot, kind, after, span, who, amount }) =>
         `  slot ${slot}, after ${after} s for ${span} s: ${kind} (who ${who}, amount ${amount})`,
     ),
+  ]
+}
+
+export function describeFailure({ plan, failure }: RunReport): string {
+  const { seed, n, depth } = plan
+  return [
+    `\nseed ${seed}, ${n} members at first, ${depth} blocks not final: ${failure?.message}`,
+    ...describePlan(plan),
     'what happened in the last slots (seconds):',
     ...(failure?.trace ?? []),
   ].join('\n')

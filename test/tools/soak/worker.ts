@@ -1,8 +1,9 @@
 /** A worker thread of the soak. It runs plans and shrinks failing ones. */
 import { parentPort } from 'node:worker_threads'
 import { type Family, planOfFamily } from './families.ts'
-import { live, type RunReport } from './life.ts'
+import { live } from './life.ts'
 import type { Plan } from './plan.ts'
+import type { RunReport } from './report.ts'
 import { shrink } from './shrink.ts'
 
 export type Task = { family: Family; seed: number; slots: number } | { plan: Plan }
