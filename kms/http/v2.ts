@@ -128,7 +128,8 @@ export function encryptionKeyHandler(deps: Pick<KeyRoutes, 'peers'>): RouteHandl
   return async (c) => {
     const record = await deps.peers()?.encryptionKey()
     if (record === undefined) throw notStarted()
-    return binary(c.get('requestId'), record, {})
+    // A cached record would keep a replaced key in use.
+    return binary(c.get('requestId'), record, { 'cache-control': 'no-store' })
   }
 }
 

@@ -199,7 +199,13 @@ describe('/v2', () => {
   it('serves bodies by hash', async () => {
     const world = await makeWorld({ anchors: new Map(), peers: makePeers().handler })
     expect(await bytesOf(await world.app.request(`/v2/blob/${HASH}`))).toEqual(BODY)
-    expect(await bytesOf(await world.app.request('/v2/peer/encryption-key'))).toEqual(BODY)
+  })
+
+  it('serves the encryption key, which no cache may store', async () => {
+    const world = await makeWorld({ anchors: new Map(), peers: makePeers().handler })
+    const response = await world.app.request('/v2/peer/encryption-key')
+    expect(response.headers.get('cache-control')).toBe('no-store')
+    expect(await bytesOf(response)).toEqual(BODY)
   })
 
   it('passes peers’ messages on unchanged, and returns the result', async () => {
