@@ -21,6 +21,7 @@ export const RELEASES = [
   '3c7061ca',
   'b286ed7d',
   '4196458b',
+  'e65680c7',
 ] as const
 export type Release = (typeof RELEASES)[number]
 

@@ -150,6 +150,7 @@ describe.each(RELEASES)('data of %s', (release) => {
     ...(since('3c7061ca') ? ['served/release'] : []),
     ...(since('b286ed7d') ? ['converted/release'] : []),
     ...(since('4196458b') ? ['locked/release'] : []),
+    ...(since('e65680c7') ? ['answered/release'] : []),
   ]
   test.each(folders)('the folder %s is accepted, unless its rule set was withdrawn', (folder) => {
     const initdata = parseInitdata(fixture.read(`${folder}/initdata.toml`))

@@ -29,6 +29,7 @@ import { DEMO_POD } from '../../../toolkit/sim/app.ts'
 import { callAnvil, type Devnet } from '../../../toolkit/sim/devnet.ts'
 import { startPostgres } from '../../kit/postgres.ts'
 import { pack, serialize } from './archive.ts'
+import { recordAnsweredApp } from './record-answered.ts'
 import { recordSidecarFolder } from './record-certificate.ts'
 import { recordConvertedApp } from './record-converted.ts'
 import { recordDeployedApp } from './record-deployed.ts'
@@ -63,6 +64,8 @@ const hasDiskServer = has('helper/volume/server')
 const hasCompose = has('toolkit/compose')
 /** From 4196458b on. */
 const hasLockFile = has('toolkit/compose/lock.ts')
+/** From e65680c7 on. */
+const hasAnswers = has('toolkit/compose/hostname.ts')
 const identity = await generateX25519Identity()
 const recipient = await identityToRecipient(identity)
 
@@ -97,6 +100,7 @@ try {
   if (hasDiskServer) await recordServedFormats()
   if (hasCompose) await recordComposeFormats()
   if (hasLockFile) await recordLockedApp({ devnet, write, cli })
+  if (hasAnswers) await recordAnsweredApp({ devnet, write, cli })
   await recordOperators()
   await recordChain()
   if (has('kms/store/postgres.ts')) await recordPostgres()
