@@ -14,6 +14,7 @@ export const MAIN_SIMULATIONS: readonly string[] = [
   'kms/epoch/keys-byzantine.',
   'kms/epoch/parties.',
   'kms/epoch/reshare-crash.',
+  'kms/epoch/stalls/',
 ]
 
 /**

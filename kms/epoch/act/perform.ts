@@ -19,7 +19,8 @@ import {
   sign,
   verifyReceivedDealings,
 } from './certify.ts'
-import { deal, proposeTerms } from './deal.ts'
+import { deal } from './deal.ts'
+import { proposeTerms } from './propose.ts'
 
 export type SendEffect = Extract<NodeEffect, { type: `send${string}` }>
 export type WorkEffect = Exclude<NodeEffect, SendEffect>

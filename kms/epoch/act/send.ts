@@ -24,6 +24,7 @@ import {
   storedBlob,
   withCurrentUrls,
 } from '../memory/cache.ts'
+import { isOffered } from '../rules/eviction.ts'
 import type { SendEffect } from './perform.ts'
 
 type Delivery = {
@@ -36,7 +37,10 @@ type Delivery = {
 }
 
 export type Outbox = {
-  /** The deliveries that these effects still require. */
+  /**
+   * The deliveries that these effects still require. The least tried come first, so that a message
+   * whose request keeps timing out does not block its lane.
+   */
   pending(effects: readonly SendEffect[]): Promise<readonly Delivery[]>
   /** The number of cached messages and completed deliveries. */
   size(): number
@@ -49,6 +53,8 @@ export function createOutbox(cache: EpochCache): Outbox {
    */
   const done = new Map<string, { reached: Set<string>; isComplete: boolean }>()
   const messages = new Map<string, Promise<Uint8Array>>()
+  const tries = new Map<string, number>()
+  const triesOf = ({ key }: Pick<Delivery, 'key'>): number => tries.get(key) ?? 0
   const { runtime } = cache
 
   const messageFor = (name: string, effect: SendEffect): Promise<Uint8Array> => {
@@ -73,7 +79,7 @@ export function createOutbox(cache: EpochCache): Outbox {
     if (result === 'later') {
       const attempt = 'attemptId' in effect ? findAttempt(cache, effect.attemptId) : undefined
       // The peer may have missed the proposal, which any member can forward.
-      if (attempt !== undefined && effect.type !== 'sendProposal')
+      if (attempt && effect.type !== 'sendProposal' && isOffered(attempt, runtime.state().attempts))
         await runtime.deps.peers.push(peer, await storedBlob(cache, attempt.proposal))
       // It may also lack the candidate, if the proposer sent it to only some members.
       if (effect.type === 'sendSignature') {
@@ -107,13 +113,19 @@ export function createOutbox(cache: EpochCache): Outbox {
         done.set(name, { reached, isComplete })
         for (const peer of remaining) {
           const lane = laneOf(peer)
-          const run = () => deliver(() => reached.add(lane), name, peer, effect)
-          deliveries.push({ key: `${name}/${lane}`, lane, run })
+          const key = `${name}/${lane}`
+          const run = (): Promise<boolean> => {
+            tries.set(key, triesOf({ key }) + 1)
+            return deliver(() => reached.add(lane), name, peer, effect)
+          }
+          deliveries.push({ key, lane, run })
         }
       }
       for (const name of done.keys()) if (!names.has(name)) done.delete(name)
       for (const name of messages.keys()) if (!names.has(name)) messages.delete(name)
-      return deliveries
+      const keys = new Set(deliveries.map(({ key }) => key))
+      for (const key of tries.keys()) if (!keys.has(key)) tries.delete(key)
+      return deliveries.sort((a, b) => triesOf(a) - triesOf(b))
     },
     size: () => [...done.values()].reduce((sum, { reached }) => sum + reached.size, messages.size),
   }

@@ -18,6 +18,7 @@ import { type FetchedCheckpoint, fetchCheckpoint } from '../checkpoints.ts'
 import type { EpochCache } from '../memory/cache.ts'
 import type { Runtime } from '../memory/commit.ts'
 import { afterWrites, operatorSetWrites } from '../memory/operator-sets.ts'
+import { selectLeaves } from '../rules/leaves.ts'
 import { dropOldWinners } from '../rules/retention.ts'
 import { isSettled } from '../rules/state.ts'
 import { advance, unverifiedLink } from '../succession/confirm.ts'
@@ -99,7 +100,10 @@ export async function readLog(cache: EpochCache, heads: PendingResolver): Promis
       pending: pending.value,
       latestTime: snapshot.latest.timestamp,
       operators,
-      leaves: leavesFor(cache, operators),
+      ...selectLeaves(
+        { options: runtime.self.options, last: lastWinner(final), set: operators },
+        leavesFor(cache, operators),
+      ),
       keys: newestKeys(cache),
     })
   if (!isProvisional) await follow(cache, final, snapshot.finalized)

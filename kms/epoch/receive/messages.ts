@@ -9,7 +9,6 @@ import { isEigenxError } from '../../../sdk/errors.ts'
 import { messageKind } from '../../../sdk/protocol/codec.ts'
 import { accusedDealing, parseComplaint } from '../../../sdk/protocol/complaint.ts'
 import { blobHash, isDealingOf, parseDealing } from '../../../sdk/protocol/dealing.ts'
-import { isLeaveSignedBy, parseLeave } from '../../../sdk/protocol/leave.ts'
 import {
   isAcksOf,
   isCandidateOf,
@@ -31,6 +30,7 @@ import type { NodeEvent } from '../rules/epoch.ts'
 import type { Attempt } from '../rules/state.ts'
 import { receiveVote } from '../succession/repudiate.ts'
 import { receiveAuditHead } from './audit-heads.ts'
+import { receiveLeave } from './leaves.ts'
 import { receiveEncryptionKey } from './peer-keys.ts'
 import { receiveProposal } from './proposals.ts'
 
@@ -94,19 +94,6 @@ function markAccepted(cache: EpochCache, attemptId: Hash32, bytes: Uint8Array): 
   if (cache.acceptedMessages.size < MAX_ACCEPTED_MESSAGES)
     cache.acceptedMessages.set(blobHash(bytes), attemptId)
   return 'accepted'
-}
-
-/** An operator, possibly this one, announces or cancels its leave. */
-async function receiveLeave(cache: EpochCache, bytes: Uint8Array): Promise<PushResult> {
-  const { runtime } = cache
-  const leave = parseLeave(bytes)
-  const set = runtime.view().operators
-  if (set === undefined) return 'later'
-  const operator = operatorsByAddress(set.operators).get(leave.operator)
-  const { domain } = runtime.deps
-  if (operator === undefined || !isLeaveSignedBy(domain, operator, leave, set.block.timestamp))
-    return 'refused'
-  return apply(cache, { type: 'leave', leave })
 }
 
 async function receiveDealing(cache: EpochCache, bytes: Uint8Array): Promise<PushResult> {

@@ -42,9 +42,20 @@ export function attemptToEvict(
   const all = [...attempts, attempt]
   if (attempts.length < attemptCapacity(attempt.terms)) return undefined
   const idle = attempts.filter((other) => !hasLiveCandidate(other, now))
-  const isReplaced = (one: Attempt) =>
-    all.findLast(({ proposer }) => proposer === one.proposer) !== one
-  return idle.find(isReplaced) ?? idle[0] ?? attempts[0]
+  return idle.find((one) => isReplaced(one, all)) ?? idle[0] ?? attempts[0]
+}
+
+/** Whether the attempt's proposer has opened another since. */
+export function isReplaced(attempt: Attempt, attempts: readonly Attempt[]): boolean {
+  return attempts.findLast(({ proposer }) => proposer === attempt.proposer) !== attempt
+}
+
+/**
+ * Whether this node sends the attempt's proposal to peers that lack it. A peer may need many seconds
+ * to refuse a proposal, so obsolete ones would delay the messages that matter.
+ */
+export function isOffered(attempt: Attempt, attempts: readonly Attempt[]): boolean {
+  return attempt.dealings.length >= attempt.needed || !isReplaced(attempt, attempts)
 }
 
 /** One attempt for each member that may be Byzantine, and two for the others. */

@@ -24,27 +24,43 @@ export const PHASES = ['idle', 'opening', 'dealing', 'certifying', 'posting', 's
 
 type Phase = (typeof PHASES)[number]
 
-export type EpochStatus = ReturnType<typeof epochStatus> & {
-  /** The latest output in the log, which may not be final or active yet. */
-  latest?: { epoch: number; shareHeld: boolean; threshold?: number } | undefined
-  /** Whether this operator is in the on-chain operator set; absent until that has been read. */
-  registered?: boolean | undefined
-  recovery?: RecoveryStatus | undefined
-  failures?: readonly RepeatedFailure[] | undefined
-  /** Whether a conviction keeps this operator from dealing in the next epoch. */
-  barred?: boolean | undefined
-  /** The oldest output in the log that may be forged. */
-  unverifiedEpoch?: number | undefined
-  /** Members that have not confirmed their share, so that this operator keeps an older one. */
-  unconfirmed?: readonly Address[] | undefined
-  /** How long a new encryption key has waited to replace the one in the last output. */
-  keyOverdueSeconds?: number | undefined
+/** Who may be responsible for a reshare that does not finish. */
+export type Findings = {
+  /** Proved by a complaint in the log. */
+  barredDealers: readonly Address[]
+  /** Members that have registered another signing key since the last output. */
+  newSigningKeys: readonly Address[]
+  /** Their attempts have timed out, which any faulty member can cause. */
+  failedProposers: readonly Address[]
+  /** See `disputes.ts`. */
+  disputes: readonly { member: Address; claimants: readonly Address[]; isEstablished: boolean }[]
 }
+
+export type EpochStatus = ReturnType<typeof epochStatus> &
+  Partial<Findings> & {
+    /** The latest output in the log, which may not be final or active yet. */
+    latest?: { epoch: number; shareHeld: boolean; threshold?: number } | undefined
+    /** Whether this operator is in the on-chain operator set; absent until that has been read. */
+    registered?: boolean | undefined
+    recovery?: RecoveryStatus | undefined
+    failures?: readonly RepeatedFailure[] | undefined
+    /** Whether a conviction keeps this operator from dealing in the next epoch. */
+    barred?: boolean | undefined
+    /** The oldest output in the log that may be forged. */
+    unverifiedEpoch?: number | undefined
+    /** Members that have not confirmed their share, so that this operator keeps an older one. */
+    unconfirmed?: readonly Address[] | undefined
+    /** How long a new encryption key has waited to replace the one in the last output. */
+    keyOverdueSeconds?: number | undefined
+  }
 
 /** An epoch counts as stalled after this many attempt timeouts. */
 const STALLED_TIMEOUTS = 5
 
-/** @param now - Unix milliseconds. */
+/**
+ * @param now - Unix milliseconds.
+ * @param since - Since when a reshare has been due, and since when a leave has waited.
+ */
 export function epochStatus(
   state: NodeState,
   view: View,
@@ -53,7 +69,9 @@ export function epochStatus(
     'reshareSeconds' | 'attemptMs' | 'admission' | 'named' | 'exactMembers'
   >,
   now: number,
+  since: { due?: number | undefined; leave?: number | undefined } = {},
 ) {
+  const isLongAgo = (at: number = now): boolean => now - at > STALLED_TIMEOUTS * options.attemptMs
   const settled = state.log.winners.findLast((winner) => isSettled(winner, state))
   const phase = phaseOf(state, view)
   const openedAt = state.opened?.epoch === state.log.nextEpoch ? state.opened.at : undefined
@@ -71,8 +89,9 @@ export function epochStatus(
     finalTime: state.finalTime,
     /** Unix milliseconds at which this node first saw the current epoch open. */
     openedAt,
-    /** Nothing has been posted for so long that several attempts must have failed. */
-    stalled: phase !== 'settling' && now - (openedAt ?? now) > STALLED_TIMEOUTS * options.attemptMs,
+    /** A reshare is overdue: its attempts fail, or none can start. */
+    stalled:
+      (phase !== 'settling' && [openedAt, since.due].some(isLongAgo)) || isLongAgo(since.leave),
     /**
      * Unix seconds from which the next epoch is due; `undefined` if only a change of members or
      * keys triggers one.
@@ -110,10 +129,13 @@ function membersStatus(
   const { leastMembers, newcomerSeconds } = admissionOf(options, log)
   const coming = nextCommittee(options, log, view)
   const at = view.operators?.block.timestamp ?? 0
+  const waitingLeaves = (view.waitingLeaves ?? []).map(({ operator }) => operator)
   const tenures = [...(lastWinner(log)?.tenures ?? [])]
   return {
     /** Registered operators with an unexpired leave. */
-    leaving: view.leaves.map(({ operator }) => operator),
+    leaving: [...view.leaves.map(({ operator }) => operator), ...waitingLeaves].sort(),
+    /** Those of them that stay members, because their leave would permit no committee. */
+    ...(waitingLeaves.length > 0 && { waitingLeaves }),
     /** Members that are still in their newcomer period. */
     newcomers: tenures
       .filter(([, since]) => since + newcomerSeconds > at)

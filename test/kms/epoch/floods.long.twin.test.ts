@@ -47,7 +47,7 @@ describe('a member that floods its peers', () => {
       const most = await mostKept(lie)
       expect(most.shares - calm.shares).toBeLessThanOrEqual(12)
       expect(most.bodies - calm.bodies).toBeLessThanOrEqual(2 * 12 + 2)
-      expect(most.head).toBeLessThan(4 * calm.head)
+      expect(most.head - calm.head).toBeLessThan(12 * 2048)
     },
   )
 })

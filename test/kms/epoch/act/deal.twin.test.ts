@@ -1,6 +1,7 @@
 /** What an operator proposes and deals, and from what it has on its disk. */
 import { describe, expect, it } from 'vitest'
-import { deal, proposeTerms, shareOf } from '../../../../kms/epoch/act/deal.ts'
+import { deal, shareOf } from '../../../../kms/epoch/act/deal.ts'
+import { proposeTerms } from '../../../../kms/epoch/act/propose.ts'
 import { importedShareWrite } from '../../../../kms/epoch/import/share.ts'
 import { parseDealing } from '../../../../sdk/protocol/dealing.ts'
 import { importRoot, isAbsent, NO_OUTPUT } from '../../../../sdk/protocol/terms.ts'
@@ -18,12 +19,21 @@ describe('an operator that proposes', () => {
     expect(await proposeTerms(a.cache, FIRST)).toBe(false)
     await a.look()
     expect(await proposeTerms(a.cache, FIRST)).toBe(true)
-    const { attemptId, proposal, terms } = attemptOf(a)
+    const { proposal, terms } = attemptOf(a)
     expect(terms).toMatchObject({ threshold: 3, admission: { leastMembers: 1 } })
     expect(terms.members.some(isAbsent)).toBe(false)
     expect(await a.cache.runtime.deps.store.blob(proposal)).toBeDefined()
-    expect([...a.cache.seenAttempts]).toEqual([[attemptId, 0]])
     expect(await proposeTerms(a.cache, FIRST)).toBe(false)
+  })
+
+  it('signs its terms itself if they are open in another member’s name', async () => {
+    const [a, b] = (await openMembers()).members
+    for (const member of [a, b]) await member.look()
+    await proposeTerms(b.cache, FIRST)
+    await b.speak('sendProposal')
+    const { attemptId } = attemptOf(a)
+    expect(await proposeTerms(a.cache, FIRST)).toBe(true)
+    expect(a.cache.runtime.state().attempts).toMatchObject([{ attemptId, proposer: a.address }])
   })
 
   it('waits a while for all encryption keys, then continues with a threshold', async () => {
@@ -56,12 +66,7 @@ describe('an operator that proposes', () => {
     })
     isDown.delete(c.address)
     // A record that the others would refuse is not named either.
-    const forged = {
-      ...d.cache.keys.record,
-      sequence: 2e9,
-      receivedAt: 0,
-      floor: d.cache.keys.record,
-    }
+    const forged = { ...d.cache.keys.record, sequence: 2e9 }
     a.cache.peerKeys.set(d.address, forged)
     expect(await proposeTerms(a.cache, FIRST)).toBe(true)
     const absent = attemptOf(a).terms.members.filter(isAbsent)

@@ -8,7 +8,7 @@ import type { EpochOptions } from '../../../../kms/epoch/rules/state.ts'
 import type { Address, BlockRef } from '../../../../sdk/chain/types.ts'
 import { leaveStatement } from '../../../../sdk/protocol/leave.ts'
 import { MAX_CONFIG_AGE_SECONDS } from '../../../../sdk/protocol/log.ts'
-import { parseEncryptionKey } from '../../../../sdk/protocol/terms.ts'
+import { parseEncryptionKey, parseProposal } from '../../../../sdk/protocol/terms.ts'
 import type { Leave, Terms } from '../../../../sdk/protocol/types.ts'
 import { proposalOf } from '../byzantine/proposer.ts'
 import { createIdentities, DOMAIN } from '../kit.ts'
@@ -182,6 +182,8 @@ describe('a proposal for the first epoch', () => {
     expect(d.cache.runtime.state().attempts).toHaveLength(6)
     expect(await d.hear(first)).toBe('later')
     expect(await d.hear(await propose(set, b))).toBe('accepted')
+    // Another proposer may need the same terms.
+    expect(await d.hear(await proposalOf(c.sim, parseProposal(first)))).toBe('accepted')
   })
 })
 
@@ -387,7 +389,10 @@ describe('a proposal for the next epoch', () => {
     const { keys, runtime } = b.cache
     b.cache.keys = await rotateEncryptionKey(runtime.deps, keys, 0)
     const urgent = await propose(set, b)
-    expect(await (await copyOf(set, d)).hear(urgent)).toBe('accepted')
+    const restarted = await copyOf(set, d)
+    expect(await restarted.hear(urgent)).toBe('later')
+    await restarted.look()
+    expect(await restarted.hear(urgent)).toBe('accepted')
     b.cache.keys = keys
     await pass(set, 2)
     expect(set.world.chain.now()).toBe(dueAt)

@@ -46,13 +46,15 @@ describe('a proposal', () => {
     expect(await hear()).toEqual(['accepted', 4e9])
   })
 
-  it('causes doubt only once some member serves the proposal', async () => {
+  it('opens a dispute only once its proposer serves the proposal', async () => {
     const { set, a, b, d, naming } = await begin()
     const bytes = await naming(await forgeRecord(a.sim, THIEF_KEY, a.cache.keys.record.sequence))
-    const hear = async () => [await d.hear(bytes), d.cache.doubtedKeys.size]
+    const hear = async () => [await d.hear(bytes), d.cache.round.disputes.size]
     expect(await hear()).toEqual(['later', 0])
     expect(set.world.reports.at(-1)?.detail?.refusal).toBe('proposal-not-served')
     serveBlob(b.sim.identity.signer.sign, bytes)
+    expect(await hear()).toEqual(['later', 0])
+    serveBlob(a.sim.identity.signer.sign, bytes)
     expect(await hear()).toEqual(['later', 1])
   })
 
@@ -87,11 +89,18 @@ describe('a proposal', () => {
     expect(requests.map(({ mock }) => mock.calls.length)).toEqual([1, 0])
   })
 
-  it('causes doubt about a member that answers it with a newer key', async () => {
-    const { a, b, d, naming, rotate } = await begin()
-    const bytes = serveBlob(b.sim.identity.signer.sign, await naming(await rotate()))
+  it('opens a dispute about a member that responds with a newer key', async () => {
+    const { a, d, naming, rotate } = await begin()
+    const bytes = serveBlob(a.sim.identity.signer.sign, await naming(await rotate()))
     await rotate()
     expect(await d.hear(bytes)).toBe('later')
-    expect([...d.cache.doubtedKeys.keys()]).toEqual([a.address])
+    expect([...d.cache.round.disputes.keys()]).toEqual([a.address])
+  })
+
+  it('in the receiver’s own name is not stored, so the receiver’s URL never serves it', async () => {
+    const { a, d, naming } = await begin()
+    const bytes = await naming(a.cache.keys.record)
+    expect([await a.hear(bytes), await d.hear(bytes)]).toEqual(['later', 'accepted'])
+    expect(await a.cache.runtime.deps.store.blob(blobHash(bytes))).toBeUndefined()
   })
 })

@@ -1,0 +1,38 @@
+/** What a node has observed in the open epoch. It is not stored, and ends with that epoch. @module */
+import type { Address, Hash32 } from '../../../sdk/chain/types.ts'
+import type { Dispute } from '../rules/disputes.ts'
+import type { Millis } from '../rules/state.ts'
+
+export type Round = {
+  /** Identifies the epoch. */
+  name: string
+  /** Each proposer's first attempts since this node's last proposal. Only those delay the next. */
+  awaited: Map<Address, readonly Hash32[]>
+  /** By the member whose encryption key is disputed. */
+  disputes: Map<Address, Dispute>
+  /** The members whose URLs have served a key that the last output does not name. */
+  newKeys: Set<Address>
+  /** Each operator's new leaves and cancellations. `hasReturned`: one ended before another came. */
+  statements: Map<Address, { count: number; hasReturned: boolean }>
+  /** Whether this node has refused a member's proposal because of a leave. */
+  hasLeaveConflict: boolean
+  /** The situation in which this node last proposed, and since when the situation has differed. */
+  proposedIn?: string | undefined
+  changedAt?: Millis | undefined
+  /** How often this node has tried to propose. */
+  tries: number
+  /** Since when a reshare has been due, even if none can start. */
+  dueSince?: Millis | undefined
+}
+
+export function createRound(name: string): Round {
+  return {
+    name,
+    awaited: new Map(),
+    disputes: new Map(),
+    newKeys: new Set(),
+    statements: new Map(),
+    hasLeaveConflict: false,
+    tries: 0,
+  }
+}

@@ -1,0 +1,94 @@
+/**
+ * Leaves and their cancellations, which an operator can send to only some of its peers.
+ *
+ * A node forwards an operator's first statements of an epoch, so that the members agree. An operator
+ * that keeps signing new ones could still make them disagree about every proposal. So after
+ * {@link MAX_STATEMENTS}, a node accepts terms with or without that operator's leave.
+ * @module
+ */
+import type { Address, OperatorSet } from '../../../sdk/chain/types.ts'
+import { encodeLeave, isLeaveSignedBy, parseLeave } from '../../../sdk/protocol/leave.ts'
+import { lastWinner } from '../../../sdk/protocol/log.ts'
+import { operatorsByAddress } from '../../../sdk/protocol/terms.ts'
+import type { Leave, Terms } from '../../../sdk/protocol/types.ts'
+import { type EpochCache, roundOf } from '../memory/cache.ts'
+import type { PushResult } from '../ports.ts'
+import { mustWait } from '../rules/leaves.ts'
+import { otherOperators } from './peer-keys.ts'
+
+const MAX_STATEMENTS = 3
+
+/** An operator, possibly this one, announces or cancels its leave. */
+export async function receiveLeave(cache: EpochCache, bytes: Uint8Array): Promise<PushResult> {
+  const { view, deps } = cache.runtime
+  const leave = parseLeave(bytes)
+  const set = view().operators
+  if (set === undefined) return 'later'
+  const operator = operatorsByAddress(set.operators).get(leave.operator)
+  if (operator === undefined || !isLeaveSignedBy(deps.domain, operator, leave, set.block.timestamp))
+    return 'refused'
+  await learnLeave(cache, leave)
+  return 'accepted'
+}
+
+/** Stores a verified statement, unless a newer one is known. */
+export async function learnLeave(cache: EpochCache, leave: Leave): Promise<void> {
+  const { runtime } = cache
+  const { leaves, finalTime } = runtime.state()
+  const previous = leaves.find(({ operator }) => operator === leave.operator)
+  if ((await runtime.apply([{ type: 'leave', leave }])) !== 'valid') return
+  const { statements } = roundOf(cache)
+  const { count = 0, hasReturned = false } = statements.get(leave.operator) ?? {}
+  const hadEnded = count > 0 && previous !== undefined && previous.notAfter < finalTime
+  statements.set(leave.operator, { count: count + 1, hasReturned: hasReturned || hadEnded })
+  if (count < MAX_STATEMENTS) forwardLeaves(cache, [leave])
+}
+
+/** This node refuses a member's proposal because of these statements, which the proposer may lack. */
+export function noteLeaveConflict(
+  cache: EpochCache,
+  leaves: readonly Leave[],
+  proposer: Address,
+): void {
+  roundOf(cache).hasLeaveConflict = true
+  forwardLeaves(cache, leaves, proposer)
+}
+
+/** Best effort. @param receiver - By default, all other operators. */
+function forwardLeaves(cache: EpochCache, leaves: readonly Leave[], receiver?: Address): void {
+  const peers = otherOperators(cache).filter(
+    ({ address }) => receiver === undefined || address.toLowerCase() === receiver,
+  )
+  for (const message of leaves.map(encodeLeave))
+    for (const peer of peers) cache.runtime.deps.peers.push(peer, message).catch(() => undefined)
+}
+
+function isErratic(cache: EpochCache, operator: Address): boolean {
+  return (roundOf(cache).statements.get(operator)?.count ?? 0) >= MAX_STATEMENTS
+}
+
+/** The known statements that cancel a leave of these terms. */
+export function cancellationsOf(cache: EpochCache, { leaves, configBlock }: Terms): Leave[] {
+  const cancels = ({ operator, saidAt, notAfter }: Leave): boolean =>
+    notAfter < configBlock.timestamp &&
+    leaves.some((named) => named.operator === operator && named.saidAt < saidAt) &&
+    !isErratic(cache, operator)
+  return cache.runtime.state().leaves.filter(cancels)
+}
+
+/**
+ * The known leaves that these terms should apply, and do not.
+ * @param set - At the terms' config block.
+ */
+export function ignoredLeaves(cache: EpochCache, terms: Terms, set: OperatorSet): Leave[] {
+  const { self, state, view } = cache.runtime
+  const context = { options: self.options, last: lastWinner(state().log), set }
+  const { statements } = roundOf(cache)
+  return view().leaves.filter(
+    ({ operator }) =>
+      terms.members.some(({ address }) => address === operator) &&
+      !mustWait(context, terms.leaves, operator) &&
+      // An operator that only renews its leave has not asked to return.
+      !(isErratic(cache, operator) && statements.get(operator)?.hasReturned),
+  )
+}
