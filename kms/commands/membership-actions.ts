@@ -24,7 +24,7 @@ import {
 import { usage } from '../errors.ts'
 import type { MembershipDeps } from '../membership/deps.ts'
 import { announceLeave, cancelLeave, epochWithoutOperator } from '../membership/membership.ts'
-import { whyLeaveStopsReshares } from '../membership/removal.ts'
+import { whyLeaveWaits } from '../membership/removal.ts'
 import { withChain } from './with-chain.ts'
 
 import { withStores } from './with-stores.ts'
@@ -62,7 +62,7 @@ export async function leave(options: LeaveOptions): Promise<string> {
 If this operator left or got a new encryption key within the last hour, that epoch may come up to an hour later.`)
       if (config.epoch.exactMembers?.some(({ operator }) => operator === signer.operator))
         print(
-          'warning: epoch.exact_members still lists this operator. No reshare starts until the members apply a list without it.',
+          'warning: epoch.exact_members still lists this operator. The leave waits until the members apply a list without it.',
         )
       print(await warnOfPinnedUrl(deps, signer.operator))
     }
@@ -90,7 +90,7 @@ async function checkReshares(
   self: Address,
   { requireReshare }: LeaveOptions,
 ): Promise<void> {
-  const reading = whyLeaveStopsReshares(deps, self)
+  const reading = whyLeaveWaits(deps, self)
   const problem = await (requireReshare ? reading : reading.catch(refusalAsNothing()))
   if (problem === undefined) return
   const hint = 'Replace the operator instead: docs/how-to/replace-an-operator.md.'

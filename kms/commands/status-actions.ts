@@ -7,6 +7,7 @@ import { usage } from '../errors.ts'
 import { createNonce } from '../peer/probe.ts'
 import { describeBackup, describeOutage, isProblem } from '../telemetry/dependencies.ts'
 import { type KeyReport, StatusReport } from '../telemetry/report.ts'
+import { describeFindings } from './describe-findings.ts'
 import {
   describeGuest,
   describeOperators,
@@ -17,7 +18,7 @@ import { readOperator } from './read-operator.ts'
 
 const STATUS_TIMEOUT_MS = 10_000
 const MAX_REPORT_BYTES = 262_144
-const STALLED = 'STALLED: several attempts failed'
+const STALLED = 'STALLED: a reshare is overdue'
 
 export type StatusOptions = { config?: string; url?: string; json: boolean }
 
@@ -178,6 +179,7 @@ function describeProtocol(protocol: NonNullable<StatusReport['protocol']>): Rows
     ['attempt', protocol.dealingsNeeded > 0 ? attempt : ''],
     ['log', unverifiedEpoch === undefined ? '' : unverified],
     ['old share', listed('kept until these confirm their new share: ', protocol.unconfirmed ?? [])],
+    ...describeFindings(protocol),
     ['late', protocol.late.join(' ')],
     ['leaving', protocol.leaving.join(' ')],
     ['newcomers', protocol.newcomers.join(' ')],
@@ -199,6 +201,7 @@ export function findReshareProblems(protocol: NonNullable<StatusReport['protocol
     'members',
     'unlisted',
     'log',
+    ...(stalled ? ['proved', 'observed', 'claimed', 'cause'] : []),
     ...(removals?.waiting ? ['removals'] : []),
     ...(recovery ? ['recovery'] : []),
   ]

@@ -62,7 +62,7 @@ export async function checkRemoval(
 }
 
 /** @throws EigenxError CHAIN_*, OPERATORS_DISAGREE */
-export async function whyLeaveStopsReshares(
+export async function whyLeaveWaits(
   deps: MembershipDeps,
   self: Address,
 ): Promise<string | undefined> {
@@ -74,7 +74,7 @@ export async function whyLeaveStopsReshares(
     const { leastMembers } = key.output.admission
     const { length } = nextMembers(key, typicalReport(key, [self]), staying)
     if (length < leastMembers)
-      return `this leave stops every reshare of ${keyName(key.domain)}, so this operator's share stays valid: ${length} members would remain, and a reshare needs ${leastMembers}`
+      return `this leave waits until another operator shares ${keyName(key.domain)}, so this operator's share stays valid: ${length} members would remain, and a reshare needs ${leastMembers}`
   }
   return undefined
 }

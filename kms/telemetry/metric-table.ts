@@ -60,7 +60,10 @@ export const METRICS = {
     protocol_next_epoch: ['The epoch that the protocol works on next.', 'platform'],
     protocol_phase: ['1 for the phase of the pending epoch.', 'phase'],
     protocol_epoch_open_seconds: ['Since the pending epoch was opened.'],
-    protocol_stalled: ['1 when several attempts at an epoch have failed.', 'platform'],
+    protocol_stalled: [
+      '1 when a reshare is overdue: its attempts fail, or none can start.',
+      'platform',
+    ],
     protocol_removals_waiting: ['1 while the removal limit holds up reshares.', 'platform'],
     protocol_epoch_due_timestamp_seconds: ['From when the next epoch is due by the interval.'],
     protocol_dealings: ['Dealings received for the newest attempt.'],

@@ -67,6 +67,16 @@ const Protocol = z.object({
   late: z.array(operator).readonly(),
   /** Registered operators that have announced a leave. */
   leaving: z.array(operator).readonly(),
+  /** Those of them that stay members, because their leave would permit no committee. */
+  waitingLeaves: operators.optional(),
+  /** Members that a complaint in the log has convicted. This and the next three: see `Findings`. */
+  barredDealers: operators.optional(),
+  newSigningKeys: operators.optional(),
+  failedProposers: operators.optional(),
+  disputes: z
+    .array(z.object({ member: operator, claimants: operators, isEstablished: z.boolean() }))
+    .readonly()
+    .optional(),
   /** Members that joined recently. */
   newcomers: z.array(operator).readonly(),
   /** Registered operators that are not members yet, because of the limit on newcomers. */

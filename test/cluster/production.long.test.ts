@@ -368,7 +368,7 @@ describe.runIf(runsCluster)('the production guide', { timeout: TIMEOUT_MS }, () 
       shell(
         'kubectl exec kms-4-0 -- node /app/dist/helper/cli/main.js kms leave --config /etc/eigenx-tee/operator.toml --require-reshare',
       ),
-    ).rejects.toThrow(/stops every reshare.*3 members would remain/)
+    ).rejects.toThrow(/leave waits.*3 members would remain/)
     expect((await reportOf(1)).protocol.leaving).toEqual([])
 
     await addVolume(cluster, 'kms-5', 'ReadWriteOncePod', NAMESPACE)

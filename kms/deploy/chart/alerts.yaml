@@ -269,8 +269,8 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "Several attempts at an epoch failed."
-          action: "Compare `late` in the status of several operators. The active key keeps serving."
+          summary: "A reshare is overdue."
+          action: "`eigenx-tee kms status` shows what is proved. Remove nobody for being late. The active key keeps serving."
           panel: Reshare problems
           runbook: docs/how-to/alert-runbook.md#epochstalled
       - alert: ReshareBlocked
@@ -297,7 +297,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The next epoch is more than an hour late."
-          action: "Look at the phase and at who is late in `eigenx-tee kms status`."
+          action: "`eigenx-tee kms status` shows the phase, and what is proved. Remove nobody for being late."
           panel: Next epoch is due in
           runbook: docs/how-to/alert-runbook.md#epochoverdue
       - alert: PeerLate

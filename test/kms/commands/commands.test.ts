@@ -267,6 +267,11 @@ describe('kms status', () => {
       membersMissing: 1,
       unnamed: [operator('07')],
       barred: true,
+      failedProposers: [operator('01')],
+      disputes: [
+        { member: operator('02'), claimants: [operator('03')], isEstablished: false },
+        { member: operator('03'), claimants: [], isEstablished: true },
+      ],
       failures: [{ what: 'deal', code: 'SIGNER_FAILED', count: 9, since: 1_800_000_000 }],
     }
     const key = { keyVersion: 1_800_000_000, epoch: 7, threshold: 2, participants: 3 }
@@ -290,6 +295,19 @@ describe('kms status', () => {
       /^account {3}has 0.400 ETH; a year .* 6.00 ETH now: LOW, add ETH for gas$/m,
     )
     expect(text).toContain('epoch due from 2027-01-15T08:10:00.000Z')
+    expect(text).toMatch(
+      /^claimed +0x0202.* disputed by 0x0303.*\nobserved +0x0303.*\ntimed out .*0x0101/m,
+    )
+    expect(text).toMatch(/^cause +NOT PROVED/m)
+    for (const field of ['barredDealers', 'newSigningKeys', 'waitingLeaves']) {
+      const body = JSON.stringify({
+        ...report,
+        protocol: { ...protocol, [field]: [operator('08')] },
+      })
+      const proved = await showStatus({ url: await answering(body), json: false })
+      expect(proved).toMatch(/^proved +0x0808/m)
+      expect(proved).not.toContain('NOT PROVED')
+    }
     const next = { ...report, protocol: { ...protocol, nextActivation: 1_800_000_300 } }
     expect(await showStatus({ url: await answering(JSON.stringify(next)), json: false })).toContain(
       'active from 2027-01-15T08:05:00.000Z',

@@ -51,7 +51,7 @@ describe.skipIf(chromium === undefined)('the operator console in Chromium', () =
     for (const expected of [
       'This node Ready',
       'Version eigenx-tee 0.2.0 Chain Devnet (31337)',
-      'Several attempts at an epoch failed.',
+      'A reshare is overdue.',
       'pods were refused for a fault that is not theirs.',
       'a year of epochs costs it 6.00 ETH now: LOW',
       'epoch 7, 3 of 4',
