@@ -145,10 +145,9 @@ test('restarted operators and the commands serve an app whose release’s block 
     await Promise.all(operators.map((operator) => operator.restart()))
     expect(await project.bootGuest()).toBe(wallet)
     expect(await succeed(deploy)).toMatch(/^Release 0 .* is deployed/)
-    const { text } = await user.run(`inspect ${appId} --json`)
-    expect(JSON.parse(text).rows).toContainEqual(
-      expect.objectContaining({ name: 'Release', result: 'passed' }),
-    )
+    // The log recipient of `init` needs a review.
+    const { text } = await user.run(`inspect ${appId}`)
+    expect(text).toMatch(/^review +Release +Release 0 .*image +simulator.invalid\/app@/ms)
 
     provider.servesHeaders = false
     const refused = await project.run(deploy)
