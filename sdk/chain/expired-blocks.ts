@@ -54,7 +54,7 @@ export const isTemporary = (fault: Fault): boolean => TEMPORARY.includes(fault)
 
 /**
  * One provider's vote, from its responses for a block that may have expired and for its header.
- * @param mustExist - The block lies below a final block, so null cannot mean "no such block".
+ * @param mustExist - The block lies below an agreed head, so null cannot mean "no such block".
  */
 export function chooseResponse(
   block: BlockResponse,

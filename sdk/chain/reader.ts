@@ -169,7 +169,8 @@ export function createChainReader(config: ChainReaderConfig): ChainReader {
         const block = await agreeOnHead(tag, quorum, responses, (number) =>
           fetchBlock(number, true),
         )
-        if (tag === finality) pinnedNumber = block.number
+        // Some commands read only the latest block.
+        if (tag === finality || !requestedTags.has(finality)) pinnedNumber = block.number
         if (tag === 'finalized' && block.number > finalNumber) finalNumber = block.number
         return block
       })

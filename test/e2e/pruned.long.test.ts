@@ -154,7 +154,7 @@ test('restarted operators and the commands serve an app whose release’s block 
     provider.servesHeaders = true
     expect(refused).toMatchObject({
       code: 1,
-      err: expect.stringContaining('eth_getHeaderByNumber'),
+      err: expect.stringContaining('does not serve its header'),
     })
   }
 }, 600_000)

@@ -108,6 +108,13 @@ describe.each([
     })
   })
 
+  test('a reader that has read only the latest block names a missing header too', async () => {
+    const reader = createChainReader((await connect({ old, header: NO_METHOD })).config.chain)
+    onTestFinished(reader.close)
+    await reader.latestBlock()
+    await expect(reader.blockByNumber(OLD.number)).rejects.toThrow('does not serve its header')
+  })
+
   test('the probe for old state survives a missing header', async () => {
     const { reader, config, final } = await connect({ old, header: NO_METHOD })
     expect(await hasOldState(reader, config, final)).toBe(false)
