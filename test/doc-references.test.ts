@@ -58,15 +58,22 @@ describe('references to documents', () => {
 
   it('every anchor that a message prints exists', () => {
     const anchorOf = (heading: string) =>
-      heading.toLowerCase().replace(/[^\w -]/g, '').replaceAll(' ', '-')
+      heading
+        .toLowerCase()
+        .replace(/[^\w -]/g, '')
+        .replaceAll(' ', '-')
     const printed = sources.map(read).flatMap((text) =>
-      [...text.matchAll(/(?:(docs\/[\w/-]{1,80}\.md)|\$\{([A-Z_]+)\})#([\w-]+)/g)].flatMap(([, path, constant, anchor = '']) => {
-        const page = path ?? new RegExp(`const ${constant} = '(docs/.+)'`).exec(text)?.[1]
-        return page === undefined ? [] : { page, anchor }
-      }),
+      [...text.matchAll(/(?:(docs\/[\w/-]{1,80}\.md)|\$\{([A-Z_]+)\})#([\w-]+)/g)].flatMap(
+        ([, path, constant, anchor = '']) => {
+          const page = path ?? new RegExp(`const ${constant} = '(docs/.+)'`).exec(text)?.[1]
+          return page === undefined ? [] : { page, anchor }
+        },
+      ),
     )
     expect(printed.length).toBeGreaterThan(20)
-    expect(printed.filter(({ page, anchor }) => !headings.get(page)?.map(anchorOf).includes(anchor))).toEqual([])
+    expect(
+      printed.filter(({ page, anchor }) => !headings.get(page)?.map(anchorOf).includes(anchor)),
+    ).toEqual([])
   })
 
   it('finds a link to a page that does not exist', () => {
