@@ -12,8 +12,8 @@ export type Round = {
   disputes: Map<Address, Dispute>
   /** The members whose URLs have served a key that the last output does not name. */
   newKeys: Set<Address>
-  /** Each operator's new leaves and cancellations. `hasReturned`: one ended before another came. */
-  statements: Map<Address, { count: number; hasReturned: boolean }>
+  /** How many new leaves and cancellations each operator has signed. */
+  statements: Map<Address, number>
   /** Whether this node has refused a member's proposal because of a leave. */
   hasLeaveConflict: boolean
   /** The situation in which this node last proposed, and since when the situation has differed. */

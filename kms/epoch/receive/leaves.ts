@@ -1,9 +1,10 @@
 /**
  * Leaves and their cancellations, which an operator can send to only some of its peers.
  *
- * A node forwards an operator's first statements of an epoch, so that the members agree. An operator
- * that keeps signing new ones could still make them disagree about every proposal. So after
- * {@link MAX_STATEMENTS}, a node accepts terms with or without that operator's leave.
+ * A node forwards an operator's first statements of an epoch to all peers, and any statement to a
+ * proposer that lacks it. So each disagreement gives some node a newer statement. An operator could
+ * sign new ones without end, so after {@link MAX_STATEMENTS} the operator is *erratic*: the node
+ * accepts terms with or without its leave.
  * @module
  */
 import type { Address, OperatorSet } from '../../../sdk/chain/types.ts'
@@ -20,28 +21,28 @@ const MAX_STATEMENTS = 3
 
 /** An operator, possibly this one, announces or cancels its leave. */
 export async function receiveLeave(cache: EpochCache, bytes: Uint8Array): Promise<PushResult> {
-  const { view, deps } = cache.runtime
+  const { view, deps, state } = cache.runtime
   const leave = parseLeave(bytes)
   const set = view().operators
   if (set === undefined) return 'later'
   const operator = operatorsByAddress(set.operators).get(leave.operator)
   if (operator === undefined || !isLeaveSignedBy(deps.domain, operator, leave, set.block.timestamp))
     return 'refused'
-  await learnLeave(cache, leave)
+  const obsolete = state().leaves.find(
+    (known) =>
+      known.operator === leave.operator &&
+      !isLeaveSignedBy(deps.domain, operator, known, known.saidAt),
+  )
+  await learnLeave(cache, leave, obsolete)
   return 'accepted'
 }
 
-/** Stores a verified statement, unless a newer one is known. */
-export async function learnLeave(cache: EpochCache, leave: Leave): Promise<void> {
-  const { runtime } = cache
-  const { leaves, finalTime } = runtime.state()
-  const previous = leaves.find(({ operator }) => operator === leave.operator)
-  if ((await runtime.apply([{ type: 'leave', leave }])) !== 'valid') return
+/** Stores a verified statement, unless a newer one is known that is not `obsolete`. */
+export async function learnLeave(cache: EpochCache, leave: Leave, obsolete?: Leave): Promise<void> {
+  if ((await cache.runtime.apply([{ type: 'leave', leave, obsolete }])) !== 'valid') return
+  if (!isErratic(cache, leave.operator)) forwardLeaves(cache, [leave])
   const { statements } = roundOf(cache)
-  const { count = 0, hasReturned = false } = statements.get(leave.operator) ?? {}
-  const hadEnded = count > 0 && previous !== undefined && previous.notAfter < finalTime
-  statements.set(leave.operator, { count: count + 1, hasReturned: hasReturned || hadEnded })
-  if (count < MAX_STATEMENTS) forwardLeaves(cache, [leave])
+  statements.set(leave.operator, (statements.get(leave.operator) ?? 0) + 1)
 }
 
 /** This node refuses a member's proposal because of these statements, which the proposer may lack. */
@@ -51,7 +52,9 @@ export function noteLeaveConflict(
   proposer: Address,
 ): void {
   roundOf(cache).hasLeaveConflict = true
-  forwardLeaves(cache, leaves, proposer)
+  // The proposer may refuse this node's terms in turn, over an operator that is erratic only here.
+  const unsent = cache.runtime.state().leaves.filter(({ operator }) => isErratic(cache, operator))
+  forwardLeaves(cache, [...leaves, ...unsent], proposer)
 }
 
 /** Best effort. @param receiver - By default, all other operators. */
@@ -64,7 +67,7 @@ function forwardLeaves(cache: EpochCache, leaves: readonly Leave[], receiver?: A
 }
 
 function isErratic(cache: EpochCache, operator: Address): boolean {
-  return (roundOf(cache).statements.get(operator)?.count ?? 0) >= MAX_STATEMENTS
+  return (roundOf(cache).statements.get(operator) ?? 0) >= MAX_STATEMENTS
 }
 
 /** The known statements that cancel a leave of these terms. */
@@ -83,12 +86,10 @@ export function cancellationsOf(cache: EpochCache, { leaves, configBlock }: Term
 export function ignoredLeaves(cache: EpochCache, terms: Terms, set: OperatorSet): Leave[] {
   const { self, state, view } = cache.runtime
   const context = { options: self.options, last: lastWinner(state().log), set }
-  const { statements } = roundOf(cache)
   return view().leaves.filter(
     ({ operator }) =>
       terms.members.some(({ address }) => address === operator) &&
       !mustWait(context, terms.leaves, operator) &&
-      // An operator that only renews its leave has not asked to return.
-      !(isErratic(cache, operator) && statements.get(operator)?.hasReturned),
+      !isErratic(cache, operator),
   )
 }

@@ -51,8 +51,9 @@ export async function reviewProposal(
   if (terms.members.some(({ address }) => isKeyUnknown(cache, address)))
     await learnEncryptionKeys(cache)
   if (!(await isBackedByUrls(cache, proposal, hash, set.operators))) return 'proposal-not-served'
-  const confirmed = withoutDisputedJoiners(cache, proposal)
-  const inKeys = await checkKeys(cache, confirmed, set.operators)
+  const inAllKeys = await checkKeys(cache, proposal, set.operators)
+  const reduced = inAllKeys && withoutDisputedJoiners(cache, proposal)
+  const inKeys = reduced ? await checkKeys(cache, reduced, set.operators) : inAllKeys
   const differences = await findKeyDifferences(cache, proposal, set.operators)
   await noteClaims(cache, proposal, hash, differences)
   const missing = missingFrom(cache, terms, differences)
@@ -63,7 +64,7 @@ export async function reviewProposal(
   if (ignored.length > 0) noteLeaveConflict(cache, ignored, proposer)
   if (inKeys !== undefined) return inKeys
   if (missing.length > 0) return ofPeers.length > 0 ? 'omitted-key' : 'own-key-outdated'
-  return ignored.length > 0 ? 'ignored-leave' : confirmed
+  return ignored.length > 0 ? 'ignored-leave' : (reduced ?? proposal)
 }
 
 /** With a config block from before its removal, a member could keep its seat for hours. */
@@ -79,21 +80,22 @@ function isOutdated({ runtime }: EpochCache, { block, operators }: OperatorSet):
 }
 
 /**
- * Removes the disputed keys that this node cannot confirm, of members without a key in the last
- * output. Such a member has no key to fall back to, and the new threshold may need this node's
- * signature. The node still does not deal, so an output needs a threshold of dealers that did confirm.
+ * Removes the disputed keys of members without a key in the last output. Such a member has no key to
+ * fall back to, and the new threshold may need this node's signature. Dealing still needs every
+ * key, so an output has a threshold of dealers that did confirm them.
+ * @returns `undefined` if there is no such key.
  */
-function withoutDisputedJoiners(cache: EpochCache, proposal: Proposal): Proposal {
+function withoutDisputedJoiners(cache: EpochCache, proposal: Proposal): Proposal | undefined {
   const { self, state } = cache.runtime
   const before = lastWinner(state().log)?.output.members
   const isRemoved = proposal.terms.members.map(
     ({ address: operator, encryptionKey }) =>
       operator !== self.operator &&
       before?.every((member) => member.address !== operator || isAbsent(member)) &&
-      !isConfirmed(cache, { operator, encryptionKey }) &&
       isKeyAccepted(cache, { operator, encryptionKey }) &&
       fallbacksFor(cache, operator).unconfirmedKey,
   )
+  if (!isRemoved.includes(true)) return undefined
   const members = proposal.terms.members.map((member, i) =>
     isRemoved[i] ? { ...member, encryptionKey: NO_ENCRYPTION_KEY } : member,
   )

@@ -116,6 +116,7 @@ it('doctor warns of everything in the status that stops reshares, and of nothing
       `STALLED.*late: ${late}`,
       'FAILING deal',
       'NOT VERIFIED',
+      'NOT PROVED',
       '1 MISSING',
       `NO EPOCH.*${late}`,
     ].map((pattern) => expect.stringMatching(pattern)),

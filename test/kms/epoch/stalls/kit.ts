@@ -66,8 +66,8 @@ export async function begin(n: number, { spare = 0, hasList, ...options }: Setup
   }
   let saidAt = 0
   /** @param seconds - 0 cancels a leave. */
-  const signLeave = async ({ identity }: SimNode, seconds: number) => {
-    saidAt = Math.max(saidAt + 1, world.chain.now())
+  const signLeave = async ({ identity }: SimNode, seconds: number, at?: number) => {
+    saidAt = at ?? Math.max(saidAt + 1, world.chain.now())
     const leave = { operator: identity.info.address, saidAt, notAfter: seconds && saidAt + seconds }
     return { ...leave, signature: await identity.signer.sign(leaveStatement(world.domain, leave)) }
   }
@@ -84,8 +84,8 @@ export async function begin(n: number, { spare = 0, hasList, ...options }: Setup
       const target = history.length + count
       return within(seconds, () => history.length >= target, attack)
     },
-    async leave(sim: SimNode, seconds: number, receivers = world.nodes) {
-      const message = encodeLeave(await signLeave(sim, seconds))
+    async leave(sim: SimNode, seconds: number, receivers = world.nodes, at?: number) {
+      const message = encodeLeave(await signLeave(sim, seconds, at))
       for (const receiver of receivers) send(receiver, message)
     },
     serveEverNewKeys(sim: SimNode) {

@@ -1,10 +1,12 @@
 /** Leaves cannot stop the reshares, and no member can block or undo another's leave. */
 import { expect, it } from 'vitest'
+import { ristrettoPublicKey } from '../../../../sdk/protocol/ristretto.ts'
 import { selectVariants } from '../../../kit/variants.ts'
+import { announcementOf } from '../byzantine/keys.ts'
 import { honestProposal } from '../byzantine/own-attempts.ts'
 import { kill } from '../kit.ts'
 import { addressOf, newest } from '../scenario-kit.ts'
-import { begin, WEEK } from './kit.ts'
+import { begin, stateOf, WEEK } from './kit.ts'
 
 it('a leave that only half of the members see cancelled stops no reshare', async () => {
   const { at, leave, reshares, members } = await begin(5)
@@ -75,12 +77,12 @@ it.each(selectVariants(['ever new keys', 1, 2, 3] as const, (count) => count ===
   },
 )
 
-it('a member that only renews its leave cannot be recalled', async () => {
+it('a proposer cannot recall a member that has left, and renewed its leave', async () => {
   const { world, at, leave, run, within, seatOf, forge } = await begin(5, { reshareSeconds: 0 })
   const all = honestProposal(world, at(0)) ?? expect.fail()
   await leave(at(4), WEEK)
   await within(60, () => !seatOf(at(4)))
-  for (let i = 0; i < 4; i++) await leave(at(4), WEEK).then(() => run(4))
+  for (let i = 0; i < 2; i++) await leave(at(4), WEEK).then(() => run(4))
   world.options.reshareSeconds = 1
   const { epoch, prev, configBlock } = honestProposal(world, at(0))?.terms ?? expect.fail()
   const message = await forge(
@@ -105,3 +107,53 @@ it.each(['a waiting leave', 'a missing member'])(
     expect(await isStalledAfter(10)).toBe(false)
   },
 )
+
+it.each(['of one second', 'that are not forwarded'])(
+  'two members that split their peers with statements %s stop no reshare',
+  async (kind) => {
+    const { world, at, leave, reshares, members, run } = await begin(7, { reshareSeconds: 30 })
+    const [left, right] = [members.slice(0, 3), members.slice(3, 5)]
+    const now = world.chain.now()
+    members.slice(5).forEach(kill)
+    for (const [sim, told, others] of [
+      [at(5), left, right],
+      [at(6), right, left],
+    ] as const) {
+      const isTie = kind === 'of one second'
+      const statements = isTie ? [] : [now - 2, now - 1, now]
+      await Promise.all([
+        ...statements.map((second) => leave(sim, WEEK, others, second)),
+        leave(sim, 0, others, isTie ? now : now + 1),
+        leave(sim, WEEK, told, now),
+      ])
+    }
+    await run(2)
+    await reshares(120)
+  },
+)
+
+it('a statement of a replaced signing key does not hide a new leave', async () => {
+  const { world, at, leave, run, within, seatOf, replaceSigningKey } = await begin(5)
+  await leave(at(4), 0, world.nodes, world.chain.now() + 3_000)
+  await replaceSigningKey(at(4))
+  await run(8)
+  await leave(at(4), WEEK, world.nodes, world.chain.now())
+  await within(80, () => !seatOf(at(4)))
+})
+
+it('a returning member cannot make one peer refuse its key as superseded', async () => {
+  const set = await begin(5)
+  const [faulty, peer] = [set.at(4), set.at(2)]
+  await set.leave(faulty, 3_600)
+  await set.within(60, () => !set.seatOf(faulty))
+  set.silence(faulty)
+  faulty.announces = (requester) => {
+    const isPeer = requester === addressOf(peer)
+    const hasProposed = stateOf(peer).attempts.some(({ proposer }) => proposer === requester)
+    const key = ristrettoPublicKey(isPeer && !hasProposed ? 3n : 2n)
+    return announcementOf(faulty, key, 2e9 + Number(isPeer))
+  }
+  await set.leave(faulty, 0)
+  await set.reshares(160)
+  expect(set.world.reports.map(({ detail }) => detail?.refusal)).toContain('superseded-key')
+})
