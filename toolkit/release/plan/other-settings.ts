@@ -83,7 +83,7 @@ const FREE_TEXT: readonly unknown[] = ['args', 'exec', 'env', 'overridden_env', 
 
 /** @returns Lines such as `db: /data becomes writable`. */
 export function describeDifferences(differences: readonly Difference[]): string[] {
-  const { groups, others } = groupBelow('containers', differences)
+  const { groups, others } = groupBelow('containers', withoutDefaults(differences))
   return [
     ...[...groups].flatMap(([name, own]) =>
       describeContainer(own).map((text) => `${name}: ${text}`),
@@ -104,8 +104,7 @@ function describeContainer(differences: readonly Difference[]): string[] {
 
 function describeMount(at: string, differences: readonly Difference[]): string[] {
   const destination = differences.find(({ path }) => path[0] === 'destination')
-  if (destination === undefined)
-    return differences.filter((one) => !isDefault(one)).map((one) => `${at} ${describe(one)}`)
+  if (destination === undefined) return differences.map((one) => `${at} ${describe(one)}`)
   if (destination.next === undefined) return [`${at} is no longer mounted`]
   return [`${at} is mounted (${listNew(differences, destination)})`]
 }
@@ -125,17 +124,35 @@ function groupBelow(
   return { groups, others }
 }
 
-/** Only a part that is added or removed as a whole has its defaults left out. */
+/**
+ * Leaves out the defaults of a container, mount or file that is added or removed as a whole. A new part
+ * may be a removed one under another name, so a default stays if any removed part had another value.
+ */
+function withoutDefaults(differences: readonly Difference[]): Difference[] {
+  const own = differences.filter(({ path }) => path[0] === 'containers')
+  const wholeContainers = own.filter(({ path }) => path[2] === 'name').map(({ path }) => path[1])
+  const removed = own.filter(({ next }) => next === undefined)
+  const replacesOther = ({ path, next }: Difference): boolean =>
+    next !== undefined &&
+    removed.some((one) => one.path.at(-1) === path.at(-1) && !isDeepStrictEqual(one.old, next))
+  const omitted = new Set(
+    own
+      .filter(({ path }) => path[2] === 'mounts' || wholeContainers.includes(path[1]))
+      .filter((one) => isDefault(one) && !replacesOther(one)),
+  )
+  return differences.filter((one) => !omitted.has(one))
+}
+
 function isDefault({ path, old, next }: Difference): boolean {
   if (old !== undefined && next !== undefined) return false
-  if (path[0] === 'capabilities' && Array.isArray(next))
+  if (path.at(-1) === 'capabilities' && Array.isArray(next))
     return next.every((one) => DEFAULT_CAPABILITIES.includes(one))
   return isDeepStrictEqual(old ?? next, DEFAULTS.get(path.at(-1)) ?? [])
 }
 
 const listNew = (settings: readonly Difference[], name: Difference): string =>
   settings
-    .filter((one) => one !== name && !isDefault(one))
+    .filter((one) => one !== name)
     .map(
       ({ path, next }) =>
         describeSwitch(path, next)?.replace('becomes ', '') ??
