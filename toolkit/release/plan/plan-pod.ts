@@ -53,6 +53,10 @@ export function explainPod(
     const { detail, ...rest } = change
     const credential = findPublicCredential(change, content)
     if (credential) return { ...rest, detail: `${HIDDEN}${PUBLIC_MARK}`, ...needs(credential) }
+    if (current && findPublicCredential(change, current)) {
+      const value = content.publicEnv[change.name ?? '']
+      return { ...rest, detail: value === undefined ? HIDDEN : `${HIDDEN} -> ${value}` }
+    }
     // With guarded start, containers get these secrets too.
     if (isGuarded && change.subject === 'secret' && detail === 'app-only') return rest
     const name =
@@ -76,8 +80,14 @@ export function explainPod(
         : describeIncomparable(next)
   const sidecar = before || recorded || !current ? compareSidecars(before, after, recorded) : []
   const lines = [...named, ...sidecar, ...warnOfPlainPorts(after), ...values]
-  return { content, changes: before ? withOtherSettings(lines, before, after) : lines }
+  if (!before || !isOwnInitdata(current, before) || !isOwnInitdata(content, after))
+    return { content, changes: lines }
+  return { content, changes: withOtherSettings(lines, before, after) }
 }
+
+/** A release's own hash comes first in its pin. A further hash may be that of the release to compare with. */
+const isOwnInitdata = (release: ReleaseContent | undefined, { sha384 }: Initdata): boolean =>
+  pinItems(release?.publicEnv[PIN_KEYS.initdata])[0] === bytesToHex(sha384)
 
 /** Completes the plan: the line of the initdata's hash gets every difference that no line shows. */
 function withOtherSettings(lines: readonly Change[], before: Initdata, after: Initdata): Change[] {
@@ -109,9 +119,9 @@ function findInitdata(
   const text = publicEnv[DISCLOSURE]
   const disclosed = text ? unlessRefused(() => parseInitdata(utf8ToBytes(text))) : undefined
   const pins = pinItems(publicEnv[PIN_KEYS.initdata])
-  return [disclosed, ...known.map(({ initdata }) => initdata)].find(
-    (one) => one && pins.includes(bytesToHex(one.sha384)),
-  )
+  if (disclosed && pins.includes(bytesToHex(disclosed.sha384))) return disclosed
+  const documents = known.flatMap(({ initdata }) => initdata ?? [])
+  return pins.flatMap((pin) => documents.filter(({ sha384 }) => bytesToHex(sha384) === pin))[0]
 }
 
 function compareValues(
