@@ -4,7 +4,6 @@
  * @module
  */
 import { finding, quote } from '../../../policy/findings.ts'
-import { PIN_KEYS } from '../../../policy/judge/release.ts'
 import { DEFAULT_PATH } from '../../../policy/prepare/environment.ts'
 import { CDI_VARIABLE, VOLUME_CDI_KIND } from '../../../policy/volume-device.ts'
 import type { Approvals } from '../../chain/changes.ts'
@@ -15,7 +14,7 @@ import { HELPER_ACCESS } from '../plan/plan-helper-access.ts'
 import { PUBLIC_MARK } from '../plan/plan-pod.ts'
 import { OPEN_PORTS } from '../plan/plan-ports.ts'
 import { DERIVED_WALLET } from '../plan/plan-secrets.ts'
-import { describePlan, listPodLines, type PlanLine } from './outcome-text.ts'
+import { describePlan, isFirstRelease, listPodLines, type PlanLine } from './outcome-text.ts'
 
 /** Every pod of `init` has these. */
 const DEFAULT_ACCESS = ['hostname', 'kubernetes_links'].map(
@@ -27,12 +26,6 @@ const FIRST_UNDISCLOSED =
   'Plan. Public for ever: images, pins, [public_env] and the names of secrets (--verbose shows more).'
 /** Other subjects come first. What the host may do comes last, beside the warnings. */
 const ORDER = ['image', 'command', 'variable', 'file', 'secret', 'volume', 'access', 'host']
-const NOT_COMPARED: PlanLine = {
-  subject: 'pod',
-  action: 'unknown',
-  detail:
-    'may have changes that this plan lacks. To see them, get the current release’s folder from git, and run "release diff old/ release/".',
-}
 const TAG = /:([^:/]+)$/
 
 const isAdded = (line: PlanLine, subject: PlanLine['subject']): boolean =>
@@ -54,8 +47,7 @@ export function describeBriefPlan(
   approvals: Approvals,
   { isDisclosed, columns }: { isDisclosed: boolean; columns?: number | undefined },
 ): string {
-  // Only a first release adds a wallet.
-  const isFirst = changes.some((one) => isAdded(one, 'wallet'))
+  const isFirst = isFirstRelease(changes)
   const news = changes.filter((one) => !isAdded(one, 'inspect'))
   const mark = isDisclosed && !isFirst ? PUBLIC_MARK : ''
   const shortened = isFirst ? shortenFirst(news) : replaceInitdataPin(news.flatMap(nameMount), mark)
@@ -116,9 +108,9 @@ function nameMount(line: PlanLine): PlanLine[] {
 /** The hash stays if it is the only sign of a change, or if the plan cannot say what is behind it. */
 function replaceInitdataPin(changes: readonly PlanLine[], mark: string): PlanLine[] {
   return changes.flatMap((one): PlanLine[] => {
-    if (one.subject !== 'pin' || one.name !== PIN_KEYS.initdata) return [one]
-    const { otherSettings, ...pin } = one
-    if (otherSettings === undefined) return [pin, NOT_COMPARED]
+    const { otherSettings } = one
+    if (otherSettings === undefined) return [one]
+    const pin: PlanLine = { ...one, otherSettings: [] }
     // Of a pin with several hashes, the plan has compared only one document.
     const isNeeded =
       pin.requires || pinItems(pin.detail).length > 1 || changes.length + otherSettings.length === 1

@@ -1,4 +1,5 @@
 /** The text and exit code of a publication, for the `release` commands and `deploy`. Pure. @module */
+import { PIN_KEYS } from '../../../policy/judge/release.ts'
 import { printable } from '../../../sdk/node/printable.ts'
 import { type Approvals, type Change, missingFlags } from '../../chain/changes.ts'
 import { describeView } from '../../chain/status.ts'
@@ -49,6 +50,20 @@ export type PlanLine = Omit<Change, 'subject'> & {
   code?: string | undefined
 }
 
+const NOT_COMPARED: PlanLine = {
+  subject: 'pod',
+  action: 'unknown',
+  detail:
+    'may have changes that this plan lacks. To see them, get the other release’s folder from git, and run "release diff old/ release/".',
+}
+
+const isUnexplainedPin = ({ subject, name, otherSettings }: PlanLine): boolean =>
+  subject === 'pin' && name === PIN_KEYS.initdata && otherSettings === undefined
+
+/** Only a first release adds a wallet. */
+export const isFirstRelease = (changes: readonly PlanLine[]): boolean =>
+  changes.some(({ subject, action }) => subject === 'wallet' && action === 'add')
+
 export const listPodLines = ({ otherSettings = [] }: PlanLine, mark = ''): PlanLine[] =>
   otherSettings.map((text) => ({ subject: 'pod', action: 'change', detail: text + mark }))
 
@@ -58,7 +73,10 @@ export function describePlan(
   { heading = 'Plan:', columns }: { heading?: string; columns?: number | undefined } = {},
 ): string {
   const missing = missingFlags(changes, approvals)
-  const all = changes.flatMap((one) => [one, ...listPodLines(one)])
+  const unexplained = isFirstRelease(changes) ? undefined : changes.find(isUnexplainedPin)
+  const all = changes.flatMap((one) =>
+    one === unexplained ? [one, NOT_COMPARED] : [one, ...listPodLines(one)],
+  )
   const lines = all.map(({ action, subject, name, detail, code, requires }) => {
     const text = subject === 'host' && detail ? adviseSettings(detail) : detail
     const short =
