@@ -1,9 +1,21 @@
 /** The terminal's plan has every edit. plan-complete.long.test.ts tries more pairs. */
 import { expect, test } from 'vitest'
+import { bytesToHex } from '../../../sdk/bytes.ts'
 import { describeDifferences } from '../../../toolkit/release/plan/other-settings.ts'
+import { planUpgrade } from '../../../toolkit/release/plan/plan.ts'
+import { explainPod } from '../../../toolkit/release/plan/plan-pod.ts'
 import { listDifferences } from '../../../toolkit/release/plan/pod-settings.ts'
+import { describePlan } from '../../../toolkit/release/publish/outcome-text.ts'
 import { testProperty } from '../../kit/property.ts'
-import { EDITS, expectInPlan, folderOf, planOf, twoEdits } from './plan-edits.ts'
+import {
+  basePod,
+  changesOf,
+  EDITS,
+  expectInPlan,
+  folderOf,
+  planOf,
+  twoEdits,
+} from './plan-edits.ts'
 
 testProperty([twoEdits], { numRuns: 3 })('the plan has both of two edits', expectInPlan)
 
@@ -25,6 +37,59 @@ test('the plan keeps a pin whose further hash changes', async () => {
 test('the plan says when it lacks the current release’s initdata', async () => {
   expect(await planOf({}, { isReversed: true }, false)).toMatch(/\? pod .*release diff/)
 })
+
+test.each([true, false])('the full plan says so too (known: %s)', async (isKnown) => {
+  const plan = describePlan(await changesOf({}, { isReversed: true }, isKnown))
+  expect([...new Set(plan.match(/[~?] pod /g))]).toEqual([isKnown ? '~ pod ' : '? pod '])
+})
+
+test('a release that the current pin also lists is not compared with itself', async () => {
+  const next = { isReversed: true }
+  const otherHash = bytesToHex((await folderOf(next)).initdata.sha384)
+  expect(await planOf({ otherHash }, next)).toContain('order of the containers')
+  expect(await planOf({ otherHash }, next, false)).toContain('? pod')
+})
+
+test('a new name does not hide that a container returns to the defaults', async () => {
+  const weaker = { name: 'signer2', escalates: true, hasFixedRoot: false, mode: 0o644, cwd: '/' }
+  const containers = basePod().containers.map((one, at) => ({ ...one, ...(at === 0 && weaker) }))
+  const plan = await planOf({}, { containers })
+  for (const text of [
+    'may gain privileges',
+    'root file system writable',
+    'mode 644',
+    'directory /;',
+  ])
+    expect(plan).toMatch(new RegExp(`signer2: .*${text}`))
+})
+
+test('a new container’s default capabilities are named only if a removed container had others', () => {
+  const container = (name: string, side: string, capabilities: string[]) =>
+    Object.entries({ name, capabilities }).map(([key, value]) => ({
+      path: ['containers', name, key],
+      old: side === 'old' ? value : undefined,
+      next: side === 'next' ? value : undefined,
+    }))
+  const added = container('b', 'next', ['CAP_KILL'])
+  const after = (had: string[]) => describeDifferences([...added, ...container('a', 'old', had)])[0]
+  expect(after([])).toContain('CAP_KILL')
+  expect(after(['CAP_KILL'])).not.toContain('CAP_KILL')
+})
+
+test.each([{}, { DB_PASSWORD: '' }])(
+  'a public credential that gives way to %j is not printed',
+  async (env) => {
+    const folder = await folderOf()
+    const withEnv = (more: object) => ({
+      ...folder,
+      content: { ...folder.content, publicEnv: { ...folder.content.publicEnv, ...more } },
+    })
+    const head = planUpgrade(undefined, withEnv({ DB_PASSWORD: 'horse' })).content
+    const plan = describePlan(explainPod(planUpgrade(head, withEnv(env)), head, []).changes)
+    expect(plan).toContain('DB_PASSWORD')
+    expect(plan).not.toMatch(/horse|needs/)
+  },
+)
 
 test.each([
   ['policy.rego', '"cwd":', '"future": 1, $&', 'signer: future (none) -> 1'],

@@ -37,7 +37,7 @@ const containerOf = (name: string, at: number) => ({
 })
 type Container = ReturnType<typeof containerOf>
 
-const basePod = () => ({
+export const basePod = () => ({
   containers: NAMES.map(containerOf),
   more: [] as object[],
   isReversed: false,
@@ -143,7 +143,7 @@ const prepare = memoize(async (pod: string) => {
 export const folderOf = (settings: Partial<Pod> = {}) =>
   prepare(JSON.stringify({ ...basePod(), ...settings }))
 
-export async function planOf(old: Partial<Pod>, next: Partial<Pod>, isKnown = true) {
+export async function changesOf(old: Partial<Pod>, next: Partial<Pod>, isKnown = true) {
   const [before, after] = [await folderOf(old), await folderOf(next)]
   const head = planUpgrade(undefined, before).content
   const { changes } = explainPod(
@@ -151,8 +151,11 @@ export async function planOf(old: Partial<Pod>, next: Partial<Pod>, isKnown = tr
     head,
     isKnown ? [after, before] : [after],
   )
-  return describeBriefPlan(changes, {}, { isDisclosed: false })
+  return changes
 }
+
+export const planOf = async (...edit: Parameters<typeof changesOf>) =>
+  describeBriefPlan(await changesOf(...edit), {}, { isDisclosed: false })
 
 /** For each field: a value that no container has, and the pattern for a container that has changed it. */
 const FIELDS: {
