@@ -174,6 +174,25 @@ describe('release rotate --network', () => {
     await expectRefusal(checkout({ ...app.files, 'network.toml': OLD_NETWORK }), '', 'used already')
   })
 
+  it.each([true, false])(
+    'says if it cannot rule out a used network (chain: %s)',
+    async (hasChain) => {
+      if (hasChain) fakeChain()
+      const facts = { masterPublicKey: NEW_KEY, bootstrapUrls: [], operators: [] }
+      vi.spyOn(networks, 'readSetFacts').mockResolvedValue(facts)
+      const app = checkout({ 'eigenx.toml': CONFIG, 'network.toml': NETWORK })
+      const { code, said } = await app.run(`release rotate ${MOVE}`)
+      expect([code, said.includes('may have used')]).toEqual([0, !hasChain])
+    },
+  )
+
+  it.each([true, false])('names a network.toml that could undo the move (%s)', async (isOld) => {
+    const files = { 'network.toml': isOld ? OLD_NETWORK : NETWORK, 'new.toml': NETWORK }
+    const app = checkout({ 'eigenx.toml': CONFIG, ...files })
+    const { code, said } = await app.run('release rotate --network new.toml')
+    expect([code, said.includes('copy new.toml to network.toml')]).toEqual([0, isOld])
+  })
+
   it('takes files of any name, whatever lies beside the app', async () => {
     const app = checkout({
       'prod.toml': CONFIG,

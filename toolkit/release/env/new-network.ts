@@ -69,6 +69,18 @@ export async function planMove(io: Io, app: App, options: Options): Promise<Cour
   return {}
 }
 
+/** After a move, the file that stays beside the app is another network's, which a later rotation could follow. */
+export async function warnOfOldFile(io: Io, { file, toml }: Move, options: Options): Promise<void> {
+  if (basename(options.config) !== 'eigenx.toml') return
+  const beside = join(dirname(options.config), FILE_NAME)
+  const moved: App = { config: parseEigenxToml(toml), toml, usedKeys: [] }
+  if ((await readOtherNetwork(io, beside, moved, options)) !== undefined)
+    warnUser(
+      io,
+      `${beside} does not describe the app's new network, so a later "release rotate" could move the app back. Keep that file under another name, and copy ${file} to ${beside}.`,
+    )
+}
+
 async function moveOnRequest(io: Io, app: App, file: string, options: Options): Promise<Move> {
   const found = await readOtherNetwork(io, file, app, options)
   if (found && 'network' in found) return moveTo(io, app, found, options)
