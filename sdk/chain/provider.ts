@@ -310,9 +310,10 @@ function readRpcError(error: unknown): RpcResult<unknown> {
   if (typeof error !== 'object' || error === null) return { kind: 'fault', fault: 'refused' }
   const code = 'code' in error ? error.code : undefined
   const text = messageOf(error).slice(0, 200)
+  // First, because a contract chooses the rest of a revert's message.
+  if (code === 3 || REVERTS.test(text)) return readRevert(error)
   if (code === 4444 || /pruned history/i.test(text))
     return { kind: 'fault', fault: 'pruned history' }
-  if (code === 3 || REVERTS.test(text)) return readRevert(error)
   if (code === 429 || RATE_LIMITS.test(text)) return { kind: 'fault', fault: RATE_LIMITED }
   if (MISSING_BLOCK.test(text)) return { kind: 'fault', fault: 'lacks the block' }
   const refusal = REJECTIONS.find(([pattern]) => pattern.test(text))?.[1]

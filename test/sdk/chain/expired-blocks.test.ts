@@ -25,12 +25,12 @@ const headerOf = (number: number, timestamp = 12 * number) => ({
   },
 })
 
-/** Responses in place of the honest ones: for an old block, for any header, and for a header by hash. */
-type Node = { old?: object; header?: object; byHash?: object; head?: number }
+/** Responses in place of the honest ones: for an old block, any header, a header by hash, and a call. */
+type Node = { old?: object; header?: object; byHash?: object; call?: object; head?: number }
 
-function respond({ old, header, byHash, head = HEAD }: Node, method: string, [id]: string[]) {
+function respond({ old, header, byHash, call, head = HEAD }: Node, method: string, [id]: string[]) {
   if (method === 'eth_chainId') return { result: '0x1' }
-  if (method === 'eth_call') return { result: '0x' }
+  if (method === 'eth_call') return call ?? { result: '0x' }
   const number = id?.startsWith('0x') ? Number(id) : head
   const honest = number > head ? NULL : headerOf(number)
   if (method === 'eth_getHeaderByHash') return byHash ?? header ?? honest
@@ -155,3 +155,14 @@ test('kms doctor names each provider that lacks a header method, before any bloc
     { optional: true, text: expect.stringMatching(/^RPC provider 3 .*eth_getHeaderByHash/) },
   ])
 })
+
+test.each([3, -32000])(
+  'a contract’s revert reason cannot imitate expiry (code %i)',
+  async (code) => {
+    const error = { code, message: 'execution reverted: pruned history unavailable' }
+    const { reader, final } = await connect({ call: { error } })
+    expect(await reader.call({ to: zeroAddress, data: '0x', block: final })).toEqual({
+      kind: 'revert',
+    })
+  },
+)
