@@ -71,6 +71,8 @@ export async function forecastChanges(
     first &&
       `"inspect" also evaluates release ${first.id}, which had this key and ${first.custody.reason}.`,
     current && history === undefined && 'The earlier releases could not be read.',
+    history?.completeness === 'gaps' &&
+      'Not every earlier release could be read, so one of them may have exposed this key.',
     !isOwnRegistry(appController) &&
       `"inspect" cannot verify the history of an app in this AppController.${reader.chainId === DEVNET_CHAIN_ID ? ON_SIMULATOR : ''}`,
   ].flatMap((message): Obstacle[] => (message ? [{ message }] : []))

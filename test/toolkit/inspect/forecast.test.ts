@@ -1,5 +1,6 @@
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { APP_REGISTRY_V1_ADDRESS } from '../../../sdk/chain/abi/registries.ts'
+import * as history from '../../../sdk/chain/app-history.ts'
 import { forecastChanges, forecastFindings } from '../../../toolkit/assessment/forecast.ts'
 import { needsAttention } from '../../../toolkit/terminal.ts'
 import { APP } from '../release/kit.ts'
@@ -30,4 +31,15 @@ test('a release that will fail needs a confirmation, and appears in brief output
   expect(notes.filter((note) => needsAttention({ ...note, message: '' }))).toMatchObject([
     { severity: 'info' },
   ])
+})
+
+test.each([
+  ['complete', 'can be "Verified"'],
+  ['gaps', 'Not every earlier release could be read'],
+] as const)('with the history "%s", the plan says: %s', async (completeness, detail) => {
+  vi.spyOn(history, 'readAppHistory').mockResolvedValueOnce({ releases: [], completeness })
+  const current = appOf([envOf(workloadOf({}))]).current?.release
+  const place = Object({ reader: { chainId: 1 }, appController: APP_REGISTRY_V1_ADDRESS })
+  const changes = await forecastChanges(place, Object({ current }), Object(current))
+  expect(changes).toMatchObject([{ detail: expect.stringContaining(detail) }])
 })
