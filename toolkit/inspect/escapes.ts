@@ -1,11 +1,14 @@
 /** Escapes the lines of a review, so that different lines never look alike. Pure. @module */
 import { LABELS } from '../assessment/labels.ts'
 import type { Detail } from '../assessment/verdict.ts'
+import { UNSORTED_LABELS } from './review-text.ts'
 
 /** The labels of a review's lines, with those that `review-text.ts` adds. */
 const SHOWN_LABELS = [...LABELS, 'release', 'exact name', '[-+]'].join('|')
+/** How the unchanged lines of a difference begin. They have no label of their own. */
+const CONTEXT = `(?:${SHOWN_LABELS}): /|(?:${UNSORTED_LABELS.join('|')}): `
 /** Where a terminal wraps a long value at this space, the rest would look like a line of its own. */
-const BEFORE_LABEL = new RegExp(`(?<= ) (?=(?:${SHOWN_LABELS})(?:  |: /|$))`, 'g')
+const BEFORE_LABEL = new RegExp(`(?<= ) (?=(?:${SHOWN_LABELS})(?:  |$)|${CONTEXT})`, 'g')
 
 export const escapeCharacter = (character: string): string =>
   `\\u{${character.codePointAt(0)?.toString(16)}}`

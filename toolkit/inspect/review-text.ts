@@ -9,7 +9,7 @@ import type { Step } from './history.ts'
 /** As in `diff -u`: what a line of a file does depends on the lines around it. */
 const CONTEXT_LINES = 3
 /** The owner chooses the order of these lines. Every other line has a fixed place, or a number. */
-const UNSORTED: readonly (string | undefined)[] = [
+export const UNSORTED_LABELS: readonly (string | undefined)[] = [
   ...(['pinned mount', 'pinned file', 'undisclosed file', 'sealed file'] as const),
   ...(['wallet in variable', 'wallet in file', 'RPC provider'] as const),
 ] satisfies Label[]
@@ -79,8 +79,8 @@ function compareSections(before: Section | undefined, after: Section | undefined
       .some(([sign, [label]]) => sign !== '=' && label === 'content')
   const placesInsertion = (at: number, [label]: Detail): boolean => {
     const [sign, inserted] = edits[at + 1] ?? []
-    const isAmongUnsorted = [...UNSORTED, 'content', 'file with secrets'].includes(label)
-    return isAmongUnsorted && sign === '+' && UNSORTED.includes(inserted?.[0])
+    const isAmongUnsorted = [...UNSORTED_LABELS, 'content', 'file with secrets'].includes(label)
+    return isAmongUnsorted && sign === '+' && UNSORTED_LABELS.includes(inserted?.[0])
   }
   const lines = edits.flatMap(([sign, line], at): Detail[] => {
     if (sign !== '=') return [[sign, line.join(': ')]]

@@ -97,3 +97,11 @@ test('a change shows where a mount was inserted, or moved to', () => {
   const seen = extend('').map((names) => String(describeChange(step, podOf('abc'), podOf(names))))
   expect(new Set(seen).size).toBe(seen.length)
 })
+
+test.each(['pinned mount: /a', 'wallet in variable: W', 'RPC provider: https://a'])(
+  'a wrapped value cannot imitate the unchanged line "%s"',
+  (line) => {
+    const value = `variable: A=x      ${line}`
+    expect(escapeLine(['+', value])[1]).toContain(`\\u{20}${line}`)
+  },
+)
