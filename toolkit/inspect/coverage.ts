@@ -12,7 +12,7 @@ import {
   worstVerdict,
 } from '../assessment/verdict.ts'
 import { type AppFacts, type Assessed, comingOf, evaluateAll, runningOf } from './releases.ts'
-import { type ImageSource, type ReviewEntry, type Row, rowOf } from './report.ts'
+import { count, type ImageSource, type ReviewEntry, type Row, rowOf } from './report.ts'
 import { reviewKnownRisks, reviewStrictly } from './reviews.ts'
 import { describeOutages, type SourceOptions, sourceRow } from './source.ts'
 
@@ -96,7 +96,10 @@ export async function checkCoverage(
           hasOpenImages ? toReview('Such an image needs a review with its settings.') : undefined,
         )
       : row
-  const reason = verdict === row ? row.reason : `${row.reason} ${verdict.reason}`.trim()
+  const unread = sources.filter(({ image }) => configs.get(image) === undefined)
+  const reason = [row.reason, verdict !== row && verdict.reason, describeUnread(unread.length)]
+    .filter(Boolean)
+    .join(' ')
   return {
     row: rowOf(
       'Source',
@@ -109,6 +112,11 @@ export async function checkCoverage(
     app: withOpenSettings(toReview('has a command or settings that its provenance does not cover')),
   }
 }
+
+/** A hash does not cover whether the configuration was read, so an earlier acceptance can still match. */
+const describeUnread = (images: number): string | false =>
+  images > 0 &&
+  `The configuration of ${count(images, 'image')} could not be read, so no review shows whether the pod removes an image’s variable.`
 
 /**
  * The reviews that are accepted, or that follow from a release alone. The hash of any other review

@@ -1,9 +1,13 @@
 /** A registry's rate limit or server error neither accuses an app nor verifies it. */
 import { afterAll, afterEach, describe, expect, test } from 'vitest'
+import { parseImageReference } from '../../../policy/image.ts'
+import type { ReadImageConfig } from '../../../toolkit/assessment/overrides.ts'
+import { formatReport } from '../../../toolkit/inspect/text.ts'
 import { readImage } from '../../../toolkit/oci/image.ts'
-import { inspect, releaseOf } from './apps.ts'
+import { inspect, releaseOf, variables } from './apps.ts'
 import { digestOf, says } from './kit.ts'
 import { createSigstore, REPOSITORY, startReferrersRegistry } from './sigstore-kit.ts'
+import { imageOf } from './workloads.ts'
 
 const { root, attest } = await createSigstore()
 const { name, store, attach, resources, stop } = await startReferrersRegistry()
@@ -109,3 +113,34 @@ describe.each([
     expect(await run(offered)).toMatchObject(unknown(429))
   })
 })
+
+test.each([
+  [true, 429],
+  [true, 404],
+  [false, 429],
+])(
+  'an unread configuration that may hide a removed variable is named (strict: %s, HTTP %i)',
+  async (strict, status) => {
+    const pod = {
+      command: ['/other'],
+      workingDir: '/srv',
+      securityContext: { runAsUser: 7, runAsGroup: 7 },
+      ...variables({ PATH: '/bin' }),
+    }
+    const release = releaseOf([pod], {}, { imageConfigs: { [imageOf(1)]: {} } })
+    const first = await inspect([release], { strict, readImageConfig: async () => ({}) })
+    const run = (readImageConfig: ReadImageConfig) =>
+      inspect([release], { strict, accepted: first.hashes, readImageConfig })
+    const removed = await run(async () => ({ env: ['NODE_OPTIONS=--require=/login.js'] }))
+    expect(removed.title).toBe('Needs review')
+    resources.set(`blobs/${config}`, status)
+    const reference = parseImageReference(`${name}@${APP}`) ?? expect.unreachable()
+    const unread = await run(
+      async () => (await readImage(reference, undefined, { layers: false }))?.config,
+    )
+    expect(unread.title).toBe('Verified')
+    const print = ({ report }: typeof first) => formatReport(report, (_, text) => text, true).join()
+    expect(print(unread)).toContain('The configuration of 1 image could not be read')
+    expect(print(removed)).not.toContain('could not be read')
+  },
+)
