@@ -14,6 +14,7 @@ export const MAIN_SIMULATIONS: readonly string[] = [
   'kms/epoch/keys-byzantine.',
   'kms/epoch/parties.',
   'kms/epoch/reshare-crash.',
+  'tools/soak/byzantine.',
   'kms/epoch/stalls/',
 ]
 
@@ -45,6 +46,7 @@ export const LONG_TESTS: Readonly<Record<'extended' | 'system' | 'devnet', reado
     'cluster/specs.',
     'e2e/change-guest.',
     'e2e/https-cloud.',
+    'e2e/hung-member.',
     'e2e/independent-operators.',
     'e2e/new-network.',
     'e2e/platforms.',

@@ -43,7 +43,7 @@ it.each([
   600_000,
 )
 
-it.each([1, 2, 3, 4, 5, 6])(
+it.each([1, 5, 6, 7, 12, 13])(
   'the attackers of seed %i can stall a mixed set at most',
   async (seed) => {
     const { report } = await liveMixed(byzantinePlanOf(seed), (place) => (place + seed) % 2 === 0)
@@ -55,3 +55,8 @@ it.each([1, 2, 3, 4, 5, 6])(
   },
   600_000,
 )
+
+it('the family detects that a leave stalls a listed set of 0.10.0', async () => {
+  const { report } = await liveMixed(byzantinePlanOf(14), () => true)
+  expect(report.failure?.message).toMatch(/^stalled: the entry/)
+}, 600_000)
