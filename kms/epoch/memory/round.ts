@@ -14,6 +14,8 @@ export type Round = {
   newKeys: Set<Address>
   /** How many new leaves and cancellations each operator has signed. */
   statements: Map<Address, number>
+  /** Operators that left with the last output, and have since cancelled a leave or let one expire. */
+  returned: Set<Address>
   /** Whether this node has refused a member's proposal because of a leave. */
   hasLeaveConflict: boolean
   /** The situation in which this node last proposed, and since when the situation has differed. */
@@ -32,6 +34,7 @@ export function createRound(name: string): Round {
     disputes: new Map(),
     newKeys: new Set(),
     statements: new Map(),
+    returned: new Set(),
     hasLeaveConflict: false,
     tries: 0,
   }

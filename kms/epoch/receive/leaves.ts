@@ -4,7 +4,7 @@
  * A node forwards an operator's first statements of an epoch to all peers, and any statement to a
  * proposer that lacks it. So each disagreement gives some node a newer statement. An operator could
  * sign new ones without end, so after {@link MAX_STATEMENTS} the operator is *erratic*: the node
- * accepts terms with or without its leave.
+ * accepts terms with or without its leave. An operator that has left and only renews its leave stays out.
  * @module
  */
 import type { Address, OperatorSet } from '../../../sdk/chain/types.ts'
@@ -14,7 +14,7 @@ import { operatorsByAddress } from '../../../sdk/protocol/terms.ts'
 import type { Leave, Terms } from '../../../sdk/protocol/types.ts'
 import { type EpochCache, roundOf } from '../memory/cache.ts'
 import type { PushResult } from '../ports.ts'
-import { mustWait } from '../rules/leaves.ts'
+import { mustWait, supersedes } from '../rules/leaves.ts'
 import { otherOperators } from './peer-keys.ts'
 
 const MAX_STATEMENTS = 3
@@ -39,6 +39,10 @@ export async function receiveLeave(cache: EpochCache, bytes: Uint8Array): Promis
 
 /** Stores a verified statement, unless a newer one is known that is not `obsolete`. */
 export async function learnLeave(cache: EpochCache, leave: Leave, obsolete?: Leave): Promise<void> {
+  const completed = completedLeave(cache, leave.operator)
+  // This counts even if a newer leave is known, which could otherwise hide every cancellation.
+  if (completed && supersedes(leave, completed) && leave.notAfter < cache.runtime.state().finalTime)
+    roundOf(cache).returned.add(leave.operator)
   if ((await cache.runtime.apply([{ type: 'leave', leave, obsolete }])) !== 'valid') return
   if (!isErratic(cache, leave.operator)) forwardLeaves(cache, [leave])
   const { statements } = roundOf(cache)
@@ -66,16 +70,20 @@ function forwardLeaves(cache: EpochCache, leaves: readonly Leave[], receiver?: A
     for (const peer of peers) cache.runtime.deps.peers.push(peer, message).catch(() => undefined)
 }
 
+function completedLeave({ runtime }: EpochCache, operator: Address): Leave | undefined {
+  return lastWinner(runtime.state().log)?.output.leaves.find((one) => one.operator === operator)
+}
+
 function isErratic(cache: EpochCache, operator: Address): boolean {
   return (roundOf(cache).statements.get(operator) ?? 0) >= MAX_STATEMENTS
 }
 
 /** The known statements that cancel a leave of these terms. */
 export function cancellationsOf(cache: EpochCache, { leaves, configBlock }: Terms): Leave[] {
-  const cancels = ({ operator, saidAt, notAfter }: Leave): boolean =>
-    notAfter < configBlock.timestamp &&
-    leaves.some((named) => named.operator === operator && named.saidAt < saidAt) &&
-    !isErratic(cache, operator)
+  const cancels = (known: Leave): boolean =>
+    known.notAfter < configBlock.timestamp &&
+    leaves.some((named) => named.operator === known.operator && supersedes(known, named)) &&
+    !isErratic(cache, known.operator)
   return cache.runtime.state().leaves.filter(cancels)
 }
 
@@ -86,10 +94,13 @@ export function cancellationsOf(cache: EpochCache, { leaves, configBlock }: Term
 export function ignoredLeaves(cache: EpochCache, terms: Terms, set: OperatorSet): Leave[] {
   const { self, state, view } = cache.runtime
   const context = { options: self.options, last: lastWinner(state().log), set }
+  const isOptional = (operator: Address): boolean =>
+    isErratic(cache, operator) &&
+    (completedLeave(cache, operator) === undefined || roundOf(cache).returned.has(operator))
   return view().leaves.filter(
     ({ operator }) =>
       terms.members.some(({ address }) => address === operator) &&
       !mustWait(context, terms.leaves, operator) &&
-      !isErratic(cache, operator),
+      !isOptional(operator),
   )
 }

@@ -23,7 +23,6 @@ import { ignoredLeaves, noteLeaveConflict } from './leaves.ts'
 import {
   detectLostKey,
   gossip,
-  isConfirmed,
   isKeyAccepted,
   isKeyUnknown,
   learnEncryptionKeys,

@@ -16,6 +16,11 @@ export type LeaveContext = {
   set: Pick<OperatorSet, 'operators' | 'block'>
 }
 
+/** Of two statements of one second, all nodes must prefer the same: the one that ends first. */
+export function supersedes(leave: Leave, other: Leave): boolean {
+  return (leave.saidAt - other.saidAt || other.notAfter - leave.notAfter) > 0
+}
+
 /** @param applied - The other leaves that the epoch applies. */
 export function mustWait(
   { options, last, set }: LeaveContext,

@@ -391,9 +391,9 @@ describe('the registrar and fewer than a third of the members', () => {
     const remaining = honest.slice(0, 3)
     const stayer = nodeAt(world, 2)
     const { leave, cancellation } = await cancelledLeave(world, stayer)
-    // The coalition ignores the cancellation.
-    stayer.tamper = (message, to) =>
-      messageKind(message) === 'leave' && world.coalition.has(to) ? undefined : message
+    // The coalition ignores the cancellation, and no forwarded copy reaches a restored member.
+    for (const sim of honest)
+      sim.tamper = (message) => (messageKind(message) === 'leave' ? undefined : message)
     for (const { node } of honest)
       expect(await node?.handler.receive(encodeLeave(cancellation))).toBe('accepted')
     await within(world, 8)

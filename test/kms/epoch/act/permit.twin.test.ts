@@ -213,17 +213,17 @@ it('a backed-up share is dealt only after outputs that are requested and known t
   expect(await permit({ times: [], latestEpoch: 0 })).toBe('recovery-request-ended')
 })
 
-it('only a later, expired leave of the same member cancels the one that a proposal names', async () => {
+it('only an expired leave of the same member that is no older cancels the one that a proposal names', async () => {
   const set = await begin()
   const [{ terms }, d] = [await proposalNow(set), set.members[3]]
   const now = terms.configBlock.timestamp
   const named = { operator: NON_MEMBER, saidAt: 1, notAfter: now + 9, signature: new Uint8Array() }
-  const changes = [{}, { operator: d.address }, { saidAt: 1 }, { notAfter: now }]
+  const changes = [{}, { saidAt: 1 }, { operator: d.address }, { saidAt: 0 }, { notAfter: now }]
   const refusals = changes.map((change) => {
     withState(d, { leaves: [{ ...named, saidAt: 2, notAfter: now - 1, ...change }] })
     return checkTerms(d.cache, { ...terms, leaves: [named] })
   })
-  expect(refusals).toEqual(['cancelled-leave', undefined, undefined, undefined])
+  expect(refusals).toEqual(['cancelled-leave', 'cancelled-leave', undefined, undefined, undefined])
 })
 
 it('a key that an accepted proposal has superseded is refused after a restart, even at its URL', async () => {

@@ -3,6 +3,7 @@ import { describe, expect, it } from 'vitest'
 import { dropOldWinners, prune } from '../../../../kms/epoch/rules/retention.ts'
 import type { NodeState } from '../../../../kms/epoch/rules/state.ts'
 import { MAX_LEAVE_SECONDS } from '../../../../sdk/protocol/leave.ts'
+import { MAX_CONFIG_AGE_SECONDS } from '../../../../sdk/protocol/log.ts'
 import { hashOf } from '../../../sdk/protocol/kit.ts'
 import { A, attemptOf, candidateOf, OPTIONS, recordOf, stateOf, TERMS, winnerOf } from './kit.ts'
 
@@ -66,7 +67,7 @@ describe('the node state', () => {
   const secret = (kind: string, epoch: number, id: string) => {
     return { type: 'eraseSecret', name: { kind, epoch, id } }
   }
-  const finalTime = MAX_LEAVE_SECONDS + 500
+  const finalTime = MAX_LEAVE_SECONDS + MAX_CONFIG_AGE_SECONDS + 500
   const kept: Partial<NodeState> = {
     attempts: [
       attemptOf('now', { terms, candidates: [candidateOf('live', { postBy: finalTime })] }),

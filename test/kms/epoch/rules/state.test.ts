@@ -14,7 +14,7 @@ import {
 import { DEVNET_ADMISSION } from '../../../../sdk/protocol/admission.ts'
 import { blobHash } from '../../../../sdk/protocol/dealing.ts'
 import { MAX_LEAVE_SECONDS } from '../../../../sdk/protocol/leave.ts'
-import type { Winner } from '../../../../sdk/protocol/log.ts'
+import { MAX_CONFIG_AGE_SECONDS, type Winner } from '../../../../sdk/protocol/log.ts'
 import { outputHash } from '../../../../sdk/protocol/output.ts'
 import { NO_OUTPUT } from '../../../../sdk/protocol/terms.ts'
 import { CONFIG_BLOCK, DOMAIN, GENESIS, INFOS } from '../../../sdk/protocol/kit.ts'
@@ -133,7 +133,10 @@ describe('leaves', () => {
     const newer = add(first.state, 5_001, 0)
     expect(newer).toMatchObject({ verdict: 'valid', state: { leaves: [{ notAfter: 0 }] } })
     const tickAfter = (seconds: number) => {
-      const later = { ...first.state, finalTime: 5_000 + MAX_LEAVE_SECONDS + seconds }
+      const later = {
+        ...first.state,
+        finalTime: 5_000 + MAX_LEAVE_SECONDS + MAX_CONFIG_AGE_SECONDS + seconds,
+      }
       return step(self(), later, { type: 'tick', view: view() }, 0)
     }
     expect(tickAfter(0).verdict).toBe('skip')

@@ -82,7 +82,7 @@ it('a proposer cannot recall a member that has left, and renewed its leave', asy
   const all = honestProposal(world, at(0)) ?? expect.fail()
   await leave(at(4), WEEK)
   await within(60, () => !seatOf(at(4)))
-  for (let i = 0; i < 2; i++) await leave(at(4), WEEK).then(() => run(4))
+  for (let i = 0; i < 4; i++) await leave(at(4), WEEK).then(() => run(4))
   world.options.reshareSeconds = 1
   const { epoch, prev, configBlock } = honestProposal(world, at(0))?.terms ?? expect.fail()
   const message = await forge(
@@ -91,6 +91,9 @@ it('a proposer cannot recall a member that has left, and renewed its leave', asy
     0,
   )
   expect(await at(0).node?.handler.receive(message)).toBe('refused')
+  // Other members may know only this cancellation, although a renewal has superseded it.
+  await leave(at(4), 0, [at(0)], world.chain.now() - 10)
+  expect(await at(0).node?.handler.receive(message)).toBe('accepted')
 })
 
 it.each(['a waiting leave', 'a missing member'])(
