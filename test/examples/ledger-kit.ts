@@ -7,8 +7,10 @@ import {
   custom,
   type Hex,
   http,
+  type PublicActions,
   parseEther,
   publicActions,
+  type TestActions,
   toHex,
   walletActions,
 } from 'viem'
@@ -36,6 +38,7 @@ const generation = (number: number) => ({
   getStorageKey: async (name: string) => createHash('sha256').update(`${number} ${name}`).digest(),
 })
 
+type ChainNode = TestActions & Pick<PublicActions, 'getTransactionCount' | 'getBalance'>
 export type World = Awaited<ReturnType<typeof createWorld>>
 
 /** A new vault, whose only user has a balance of 100. */
@@ -101,7 +104,8 @@ export async function createWorld(
   await handle(pod.store, { kind: 'credit', id: 'first', user, amount: 100n })
   await finalize()
   return {
-    ...{ node, user, bucket, pod, startPod, finalize },
+    node: node as ChainNode,
+    ...{ user, bucket, pod, startPod, finalize },
     /** Of the state in which the user has 100. */
     oldHead: await pod.vault.finalHead(),
     async call(functionName: string, argument: Hex, account = owner) {
