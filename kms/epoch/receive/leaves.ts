@@ -39,10 +39,16 @@ export async function receiveLeave(cache: EpochCache, bytes: Uint8Array): Promis
 
 /** Stores a verified statement, unless a newer one is known that is not `obsolete`. */
 export async function learnLeave(cache: EpochCache, leave: Leave, obsolete?: Leave): Promise<void> {
-  const completed = completedLeave(cache, leave.operator)
-  // This counts even if a newer leave is known, which could otherwise hide every cancellation.
-  if (completed && supersedes(leave, completed) && leave.notAfter < cache.runtime.state().finalTime)
-    roundOf(cache).returned.add(leave.operator)
+  const { operator } = leave
+  const { leaves, finalTime } = cache.runtime.state()
+  const completed = completedLeave(cache, operator)
+  const isReturn = (one: Leave): boolean =>
+    one.operator === operator &&
+    one.notAfter < finalTime &&
+    !!completed &&
+    supersedes(one, completed)
+  // The older of the two statements counts too, or renewals could hide every cancellation.
+  if ([leave, ...leaves].some(isReturn)) roundOf(cache).returned.add(operator)
   if ((await cache.runtime.apply([{ type: 'leave', leave, obsolete }])) !== 'valid') return
   if (!isErratic(cache, leave.operator)) forwardLeaves(cache, [leave])
   const { statements } = roundOf(cache)

@@ -77,24 +77,32 @@ it.each(selectVariants(['ever new keys', 1, 2, 3] as const, (count) => count ===
   },
 )
 
-it('a proposer cannot recall a member that has left, and renewed its leave', async () => {
-  const { world, at, leave, run, within, seatOf, forge } = await begin(5, { reshareSeconds: 0 })
-  const all = honestProposal(world, at(0)) ?? expect.fail()
-  await leave(at(4), WEEK)
-  await within(60, () => !seatOf(at(4)))
-  for (let i = 0; i < 4; i++) await leave(at(4), WEEK).then(() => run(4))
-  world.options.reshareSeconds = 1
-  const { epoch, prev, configBlock } = honestProposal(world, at(0))?.terms ?? expect.fail()
-  const message = await forge(
-    at(3),
-    { ...all, terms: { ...all.terms, epoch, prev, configBlock } },
-    0,
-  )
-  expect(await at(0).node?.handler.receive(message)).toBe('refused')
-  // Other members may know only this cancellation, although a renewal has superseded it.
-  await leave(at(4), 0, [at(0)], world.chain.now() - 10)
-  expect(await at(0).node?.handler.receive(message)).toBe('accepted')
-})
+it.each(['been cancelled', 'expired'])(
+  'a proposer cannot recall a member that renews its leave, unless one leave has %s',
+  async (end) => {
+    const { world, at, leave, run, within, seatOf, forge } = await begin(5, { reshareSeconds: 0 })
+    const all = honestProposal(world, at(0)) ?? expect.fail()
+    await leave(at(4), WEEK)
+    await within(60, () => !seatOf(at(4)))
+    for (let i = 0; i < 4; i++) await leave(at(4), WEEK).then(() => run(4))
+    world.options.reshareSeconds = 1
+    const { epoch, prev, configBlock } = honestProposal(world, at(0))?.terms ?? expect.fail()
+    const message = await forge(
+      at(3),
+      { ...all, terms: { ...all.terms, epoch, prev, configBlock } },
+      0,
+    )
+    expect(await at(0).node?.handler.receive(message)).toBe('refused')
+    // Other members may know only the statement that has ended, and not the renewal.
+    if (end === 'expired') {
+      world.options.reshareSeconds = 0
+      await leave(at(4), 1, [at(0)]).then(() => run(10))
+      await leave(at(4), WEEK, [at(0)]).then(() => run(2))
+      world.options.reshareSeconds = 1
+    } else await leave(at(4), 0, [at(0)], world.chain.now() - 10)
+    expect(await at(0).node?.handler.receive(message)).toBe('accepted')
+  },
+)
 
 it.each(['a waiting leave', 'a missing member'])(
   'a reshare that is overdue behind %s counts as stalled, although no attempt fails',
