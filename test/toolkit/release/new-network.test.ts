@@ -174,15 +174,19 @@ describe('release rotate --network', () => {
     await expectRefusal(checkout({ ...app.files, 'network.toml': OLD_NETWORK }), '', 'used already')
   })
 
-  it.each([true, false])(
-    'says if it cannot rule out a used network (chain: %s)',
-    async (hasChain) => {
-      if (hasChain) fakeChain()
+  it.each(['whole', 'partial', 'unreadable'])(
+    'says if it cannot rule out a used network (history: %s)',
+    async (history) => {
+      if (history !== 'unreadable') fakeChain()
+      if (history === 'partial') {
+        const publicEnv = { EIGENX_TEE_PREVIOUS_RELEASE: '1' }
+        vi.mocked(predecessors.readPredecessors).mockResolvedValue([makeRelease({ publicEnv })])
+      }
       const facts = { masterPublicKey: NEW_KEY, bootstrapUrls: [], operators: [] }
       vi.spyOn(networks, 'readSetFacts').mockResolvedValue(facts)
       const app = checkout({ 'eigenx.toml': CONFIG, 'network.toml': NETWORK })
       const { code, said } = await app.run(`release rotate ${MOVE}`)
-      expect([code, said.includes('may have used')]).toEqual([0, !hasChain])
+      expect([code, said.includes('may have used')]).toEqual([0, history !== 'whole'])
     },
   )
 

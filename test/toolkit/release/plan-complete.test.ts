@@ -48,6 +48,7 @@ test('a release that the current pin also lists is not compared with itself', as
   const otherHash = bytesToHex((await folderOf(next)).initdata.sha384)
   expect(await planOf({ otherHash }, next)).toContain('order of the containers')
   expect(await planOf({ otherHash }, next, false)).toContain('? pod')
+  expect(describePlan(await changesOf({ otherHash }, next, false))).toContain('? variable')
 })
 
 test('a new name does not hide that a container returns to the defaults', async () => {

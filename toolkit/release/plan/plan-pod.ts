@@ -40,7 +40,9 @@ export function explainPod(
   recorded?: Settings,
 ): Plan {
   if (changes.length === 0) return { content, changes }
-  const [before, after] = [current, content].map((one) => one && findInitdata(one, known))
+  const [found, after] = [current, content].map((one) => one && findInitdata(one, known))
+  const before =
+    found && isOwnInitdata(current, found) ? found : current && findInitdata(current, [])
   const images = [
     ...known.flatMap(({ tags = {} }) => Object.entries(tags)),
     ...[after, before]
@@ -80,8 +82,7 @@ export function explainPod(
         : describeIncomparable(next)
   const sidecar = before || recorded || !current ? compareSidecars(before, after, recorded) : []
   const lines = [...named, ...sidecar, ...warnOfPlainPorts(after), ...values]
-  if (!before || !isOwnInitdata(current, before) || !isOwnInitdata(content, after))
-    return { content, changes: lines }
+  if (!before || !isOwnInitdata(content, after)) return { content, changes: lines }
   return { content, changes: withOtherSettings(lines, before, after) }
 }
 
