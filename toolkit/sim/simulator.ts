@@ -67,11 +67,18 @@ export async function createSimulator(
     `operator ${operators.findIndex((one) => one.address === address.toLowerCase()) + 1 || address}`
   const explain = (refusals: readonly OperatorRefusal[]) =>
     refusals.map(({ operator, code, message }) => `  ${nameOf(operator)}: ${code}, ${message}`)
+  const describePod = (): Omit<PodFacts, 'given'> => ({
+    appId: app.appId,
+    masterPublicKey: bytesToHex(genesis.masterPublicKey),
+    isOwn: app.appId.toLowerCase() === devnet.app.appId.toLowerCase(),
+    folder: app.folder,
+    standIns: app.standIns ?? [],
+  })
   /** @throws UsageError with the whole report, if the pod gets no key */
   const boot = async (...report: string[]) => {
     await pod?.stop()
     pod = await machine.boot({ initdata: app.initdata, socketPath, port })
-    volume = await openVolume(volumes, app.initdata)
+    volume = await openVolume(volumes, app.initdata, describePod())
     if (volume !== undefined) report.push(volume.notice)
     try {
       const { quorum, refusals } = await connect().info()
@@ -262,13 +269,6 @@ export async function createSimulator(
         initdata: [toWorkload(app.initdata)],
       }),
     )
-  const describePod = (): Omit<PodFacts, 'given'> => ({
-    appId: app.appId,
-    masterPublicKey: bytesToHex(genesis.masterPublicKey),
-    isOwn: app.appId.toLowerCase() === devnet.app.appId.toLowerCase(),
-    folder: app.folder,
-    standIns: app.standIns ?? [],
-  })
   return {
     describePod,
     commands,

@@ -10,6 +10,7 @@ import type { VolumeMount } from '../../helper/config/volume.ts'
 import type { Initdata } from '../../policy/types.ts'
 import { CDI_VARIABLE, volumeCdiDevice } from '../../policy/volume-device.ts'
 import { printable } from '../../sdk/node/printable.ts'
+import { claimVolume, type VolumeUser } from './volume-owner.ts'
 
 const VOLUME_VARIABLE = 'EIGENX_SIMULATOR_VOLUME'
 
@@ -24,15 +25,17 @@ export type SimulatedVolume = {
 
 /**
  * Creates the volume's folder in `parent`, and leaves existing data alone.
+ * @param user - The pod's app, if several apps use `parent`.
  * @returns `undefined` if the pod has no volume.
  */
 export async function openVolume(
   parent: string,
   initdata: Initdata,
+  user?: VolumeUser,
 ): Promise<SimulatedVolume | undefined> {
   const { volume } = parseEigenxToml(initdata.data['eigenx.toml'] ?? '')
   if (volume === undefined) return undefined
-  const folder = join(parent, volume.name)
+  const folder = user ? await claimVolume(parent, volume.name, user) : join(parent, volume.name)
   const folderOf = ({ subPath = '' }: VolumeMount): string => join(folder, subPath)
   for (const mount of volume.mounts) await mkdir(folderOf(mount), { recursive: true, mode: 0o700 })
   const localize = ({ [CDI_VARIABLE]: device, ...variables }: Variables): Variables => {
