@@ -18,7 +18,7 @@ import { describeWallet } from '../release/rollout/wallet.ts'
 import { LockedOutError } from '../secrets/open.ts'
 import { readSettings, settingsPath } from '../settings/settings.ts'
 import { findSimulator, OtherSimulatorError, rethrowWithSimulator } from '../sim/deploy-target.ts'
-import { noteOutdatedShell } from '../sim/shell.ts'
+import { noteOutdatedShell, warnOfCopy } from '../sim/shell.ts'
 import { readDefaultProviders } from './default-providers.ts'
 import { describeSigner, findDefaultSigner } from './default-signer.ts'
 import { adviseFindings, rethrowWithSettings } from './deploy-advice.ts'
@@ -58,6 +58,7 @@ export async function runDeploy(given: Io, flags: Flags): Promise<ExitCode> {
     flags.context === undefined
       ? await findSimulator(io, config, FOLDER, flags).catch(rethrowWithSteps)
       : undefined
+  if (simulator) await warnOfCopy(io, simulator.state)
   const standing = isBrief ? await openStandingWarnings(io, config.appId) : undefined
   const settings = await readSettings(io, settingsPath(undefined))
   const { flush, ...printers } = createPlanPrinter(io, flags, settings, standing)

@@ -9,7 +9,13 @@ import { callSimulator } from './control.ts'
 import { chooseState, findFolderApp } from './find-state.ts'
 import { readEnvironment, runCommand } from './run.ts'
 import { markPrompt } from './shell-prompt.ts'
-import { describeValues, listInherited, listOutdated, type PodFacts } from './whose-values.ts'
+import {
+  describeCopy,
+  describeValues,
+  listInherited,
+  listOutdated,
+  type PodFacts,
+} from './whose-values.ts'
 
 // biome-ignore lint/style/noProcessEnv: a command inherits the caller's environment
 const inherited = (): NodeJS.ProcessEnv => process.env
@@ -23,6 +29,14 @@ async function readPod(state: string): Promise<PodFacts | undefined> {
 /** Empty if a command finds this simulator by itself. */
 const formatStateFlag = async (io: Io, state: string): Promise<string> =>
   resolve(await chooseState(io)) === resolve(state) ? '' : ` --state ${shellWord(resolve(state))}`
+
+/** Warns if the pod runs this folder's app as another folder released it. */
+export async function warnOfCopy(io: Io, state: string): Promise<void> {
+  const [pod, app] = [await readPod(state), await findFolderApp(io)]
+  if (!pod || !app || app.config.operators.masterPublicKey !== pod.masterPublicKey) return
+  for (const notice of describeCopy(pod, app.config.appId, resolve(app.folder)))
+    tellUser(io, notice)
+}
 
 /** `sim run`. @returns The command's exit status, as a shell reports it. @throws UsageError */
 export async function runWithPod(
@@ -38,6 +52,7 @@ export async function runWithPod(
     const isOther = isProject && pod.folder !== resolve('.')
     const [app, flag] = [await findFolderApp(io), await formatStateFlag(io, state)]
     for (const notice of describeValues(pod, app, isOther, flag)) tellUser(io, notice)
+    await warnOfCopy(io, state)
   }
   if (engine !== undefined) return runContainer({ engine, state, container }, command)
   // Otherwise the shell of `sim -- bash` would pass on the secrets of an earlier pod.

@@ -45,6 +45,16 @@ export function listOutdated(pod: PodFacts, inherited: Variables, current: Varia
   return [...names].filter((name) => inherited[name] !== current[name])
 }
 
+/** A copied project keeps its app id, so both folders release one app. @param folder - An absolute path. */
+export const describeCopy = (pod: PodFacts, appId: string, folder: string): Notice[] =>
+  pod.isOwn || pod.appId.toLowerCase() !== appId.toLowerCase() || (pod.folder ?? folder) === folder
+    ? []
+    : [
+        warning(
+          `the pod has the release and secrets from ${pod.folder}, which has the same app id as this folder. A copy of a project is the same app, with the same wallet: a second app needs its own "eigenx-tee init".`,
+        ),
+      ]
+
 export const describeStandIns = (names: readonly string[]): Notice[] =>
   names.length === 0
     ? []

@@ -3,6 +3,7 @@ import { describe, expect, it } from 'vitest'
 import { parseEigenxToml } from '../../../helper/config/eigenx-toml.ts'
 import { readSource } from '../../../toolkit/sim/source.ts'
 import {
+  describeCopy,
   describeValues,
   digestVariable,
   listInherited,
@@ -67,6 +68,12 @@ it.each([
 ])('sim run says whose values a command gets: %j', (pod, app, text) => {
   const notices = describeValues({ ...POD, ...pod }, app, false)
   expect(notices.map(({ level, text }) => `${level} ${text}`).join()).toMatch(text)
+})
+
+it('a copy of a project learns that both folders are one app', () => {
+  expect(describeCopy(POD, APP, '/copy')[0]?.text).toMatch(/from \/worker.*the same app/)
+  expect(describeCopy(POD, APP, '/worker')).toEqual([])
+  expect(describeCopy(POD, '0x01', '/copy')).toEqual([])
 })
 
 it('only a shell of the simulator has outdated variables, and the user’s own are not among them', () => {
