@@ -36,3 +36,12 @@ it('the comments of an earlier version are no change of pod.yaml', async () => {
   await app.run(INIT)
   expect(app.text('pod.yaml')).toBe(before)
 })
+
+it('an import claims no old value for a secret that has none', async () => {
+  const app = await converted(SOURCES)
+  for (const name of ['secrets.jwe', 'encryptedEnv.hex']) delete app.files[`release/${name}`]
+  app.files['.env'] = 'OTHER=example-other'
+  const said = await app.run('secrets import .env')
+  expect(said).toContain('without converting')
+  expect(said).not.toContain('keep their old values')
+})
