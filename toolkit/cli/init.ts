@@ -13,6 +13,7 @@ import { initApp } from '../release/init/app.ts'
 import type { InitAppOptions } from '../release/init/flags.ts'
 import { DEFAULT_ENV_FILE, DEFAULT_MANIFEST } from '../release/prepare/deployment.ts'
 import { GUEST_FILE } from '../release/prepare/prepare.ts'
+import { formatNeededState } from '../sim/find-state.ts'
 import { wrap } from '../terminal.ts'
 import { describeSigner, findDefaultSigner } from './default-signer.ts'
 
@@ -47,6 +48,7 @@ export async function init(io: Io, folder: string, options: InitAppOptions): Pro
     const flags = [
       formatEnvFile(envFile, folder),
       ...(manifest?.imageFlags ?? []).map((image) => ` --image ${image}`),
+      await formatNeededState(io, folder, options.network, network?.masterPublicKey),
     ]
     const wrote = `Wrote ${result.files.join(', ')} for app ${result.app}.${io.isTerminal ? ' Commit these files and the release folder.' : ''}`
     return io.out(`${wrap(wrote, io.isTerminal ? io.columns : undefined)}

@@ -15,6 +15,7 @@ import type { Target } from '../release/rollout/target.ts'
 import { readWallet, type WalletResult } from '../release/rollout/wallet.ts'
 import { readSettings, settingsPath } from '../settings/settings.ts'
 import { callSimulator } from './control.ts'
+import { keepsCurrentCluster } from './current-cluster.ts'
 import { defaultState, formatStart, STATE_FOLDER } from './default-state.ts'
 import {
   CHAIN_ID,
@@ -72,6 +73,8 @@ async function findRunningState(
   const nearest = options.state ?? defaultState()
   const own = await findSimulatorState(io, options, config.operators.masterPublicKey)
   const isMadeForOne = own !== undefined || (await isSimulatorApp(io, config, nearest))
+  const isElsewhere = isMadeForOne && options.state === undefined && own !== nearest
+  if (isElsewhere && (await keepsCurrentCluster(io, own ?? nearest))) return undefined
   const isChosen = options.state !== undefined || own === undefined
   if (isMadeForOne && isChosen && own !== nearest && (await isRunning(nearest)))
     throw new OtherSimulatorError(nearest)

@@ -3,6 +3,7 @@ import { dirname, join, relative, resolve } from 'node:path'
 import { type EigenxConfig, parseStoredEigenxToml } from '../../helper/config/eigenx-toml.ts'
 import { isListening } from '../../helper/socket/serve.ts'
 import type { Network } from '../../kms/network/file.ts'
+import { shellWord } from '../../sdk/node/shell.ts'
 import { readEigenxToml } from '../eigenx-toml.ts'
 import type { Io } from '../io.ts'
 import { readNetwork } from '../network/open.ts'
@@ -57,6 +58,24 @@ export async function findSimulatorState(
     if (own !== undefined && own === masterPublicKey) return folder
   }
   return undefined
+}
+
+/** The flag that `deploy` needs in `folder`, if only the network file that `init` got leads to the simulator. */
+export async function formatNeededState(
+  io: Io,
+  folder: string,
+  network: string,
+  masterPublicKey: string | undefined,
+): Promise<string> {
+  const state = await findSimulatorState(io, { network }, masterPublicKey)
+  if (state === undefined) return ''
+  const found = await findSimulatorState(
+    io,
+    { network: join(folder, 'network.toml') },
+    masterPublicKey,
+  )
+  const isFound = found !== undefined && !relative('.', folder).startsWith('..')
+  return isFound ? '' : ` --state ${shellWord(relative(folder, state))}`
 }
 
 /** For a subcommand of `sim` without `--state`: the shell's simulator, or else that of the folder's app. */
