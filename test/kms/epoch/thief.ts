@@ -112,8 +112,12 @@ export function assertLockedOut(theft: Theft): boolean {
   const open = openEpoch(world)
   if (!isStolen(victim.node?.cache?.keys.record ?? stolen)) theft.replacedAt ??= world.clock
   if (theft.replacedAt === undefined) {
+    // An operator without a seat is dealt nothing, and replaces its key at most every 16 timeouts.
+    const { keyRotationSeconds, attemptMs } = world.options
+    const { members = [] } = world.witness.history.at(-1)?.output ?? {}
+    const leastMs = members.some(({ address }) => address === stolen.operator) ? 0 : 16 * attemptMs
+    const isDue = world.clock > theft.at + Math.max(1000 * keyRotationSeconds, leastMs) + SLACK_MS
     // A key that was waiting at the time of the copy must be used before it is replaced.
-    const isDue = world.clock > theft.at + 1000 * world.options.keyRotationSeconds + SLACK_MS
     if (isDue && open > theft.epoch + 3) fail('no key has replaced')
     return false
   }

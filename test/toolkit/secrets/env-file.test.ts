@@ -122,7 +122,7 @@ function read(text: string, known?: Set<string>) {
   return warnings.some((one) => one.includes('public name')) ? 'warned' : 'silent'
 }
 
-// EIGENX_TEE_TEST_KEYS=2000 repeats the measurement of docs/reference/plain-credentials.md.
+// EIGENX_TEE_TEST_KEYS=2000 repeats the measurement of docs/reference/test-coverage.md.
 it('passes no wrapped or pasted key silently', () => {
   const count = Number(readEnvironment('EIGENX_TEE_TEST_KEYS') ?? 120)
   for (const [way, files] of listPastedKeys(
