@@ -383,7 +383,7 @@ describe('the tutorial', () => {
       await page.waitFor(/Your pod has its key .* GREETING_SECRET .* Release 1 /)
       await page.waitFor(/Verification report, as your users see the app/)
       await page.visit(new URL('report', url).href)
-      await page.waitFor(/Needs review .* --accept \w{64} .* review History .* Release 1 current/)
+      await page.waitFor(/Needs review .* review History .* --accept \w{64} .* Release 1 current/)
       await page.visit(url)
       await page.press('Restart the pod')
       await page.waitFor(/Restart the pod The pod has its key, from operator/)

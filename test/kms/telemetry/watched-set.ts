@@ -19,6 +19,7 @@ import { findFreePorts, planOperators } from '../../../toolkit/sim/operators.ts'
 import { callNode, startAnvil } from '../../kit/anvil.ts'
 import { createTdxAuthority } from '../../kit/evidence/tdx.ts'
 import { startPostgres } from '../../kit/postgres.ts'
+import { startPruningProvider } from '../../kit/pruning-provider.ts'
 import { startRpcProxy } from '../../kit/rpc-proxy.ts'
 
 export const RPC_SECRET = 'api-key-5f1c'
@@ -38,10 +39,13 @@ export async function startWatchedSet() {
   const recipient = await identityToRecipient(identity)
   /** Indexes of `proxies` that return 502. */
   const deadProviders = new Set<number>()
+  // Anvil itself lacks the header methods, of which the doctor would warn.
+  const archive = await startPruningProvider(anvil.url)
+  archive.isArchive = true
   const proxies = await Promise.all(
     [0, 1, 2, 3, 4, 5].map((index) =>
       startRpcProxy(
-        anvil.url,
+        archive.url,
         () => (deadProviders.has(index) ? { raw: '', status: 502 } : undefined),
         RPC_SECRET,
       ),
@@ -143,7 +147,7 @@ export async function startWatchedSet() {
     networkFile: stringifyToml({ network: { version: 1 }, ...shared([anvil.url], [anvil.url]) }),
     stop: async () => {
       await Promise.all(nodes.map((node) => node.stop()))
-      await Promise.all([...proxies, proxy, anvil, database].map((one) => one.stop()))
+      await Promise.all([...proxies, proxy, archive, anvil, database].map((one) => one.stop()))
       await rm(folder, { recursive: true, force: true })
     },
   }
