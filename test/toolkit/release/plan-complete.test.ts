@@ -1,12 +1,15 @@
 /** The terminal's plan has every edit. plan-complete.long.test.ts tries more pairs. */
+import { stringify } from 'smol-toml'
 import { expect, test } from 'vitest'
 import { bytesToHex } from '../../../sdk/bytes.ts'
+import { diffReleases } from '../../../toolkit/release/plan/diff.ts'
 import { describeDifferences } from '../../../toolkit/release/plan/other-settings.ts'
 import { planUpgrade } from '../../../toolkit/release/plan/plan.ts'
 import { explainPod } from '../../../toolkit/release/plan/plan-pod.ts'
 import { listDifferences } from '../../../toolkit/release/plan/pod-settings.ts'
 import { describePlan } from '../../../toolkit/release/publish/outcome-text.ts'
 import { testProperty } from '../../kit/property.ts'
+import { readerOf } from './kit.ts'
 import {
   basePod,
   changesOf,
@@ -109,4 +112,52 @@ test.each([
   const { initdata } = await folderOf()
   const data = { ...initdata.data, [file]: (initdata.data[file] ?? '').replace(old, next) }
   expect(describeDifferences(listDifferences(initdata, { ...initdata, data }, []))).toEqual([line])
+})
+
+const withProbe = (...command: string[]) => {
+  const image = `registry.example.com/cache@sha256:${'cc'.repeat(32)}`
+  return {
+    more: [{ name: 'cache', image, command: ['/run'], livenessProbe: { exec: { command } } }],
+  }
+}
+
+test('no line prints the credential in a probe, even if the line shortens the command', async () => {
+  const changes = await changesOf({}, withProbe('psql', `db://u:horse${'x9'.repeat(120)}@db/app`))
+  expect(describePlan(changes)).toContain('The host may run [looks like a credential] at any time.')
+  expect(JSON.stringify(changes)).not.toContain('horse')
+})
+
+async function diffOf(...pods: Parameters<typeof folderOf>[0][]) {
+  const files: Record<string, string> = {}
+  for (const [at, pod] of pods.entries()) {
+    const { algorithm, data } = (await folderOf(pod)).initdata
+    files[at] = stringify({ version: '0.1.0', algorithm, data })
+  }
+  const lines = await diffReleases(
+    { ...readerOf(files), listFolder: async () => undefined },
+    '0',
+    '1',
+  )
+  return lines.map(({ sign, path, value }) => `${sign} ${path} ${value.trim()}`)
+}
+
+test('release diff shows secrets that two containers swap', async () => {
+  const containers = basePod().containers.map((one, at) => ({
+    ...one,
+    secret: `S${[1, 0, 2][at]}`,
+  }))
+  expect(await diffOf({}, { containers })).toEqual([
+    '- eigenx.toml[container_guard.containers.signer] { name = "TOKEN", secret = "S0" },',
+    '+ eigenx.toml[container_guard.containers.signer] { name = "TOKEN", secret = "S1" },',
+    '- eigenx.toml[container_guard.containers.worker] { name = "TOKEN", secret = "S1" },',
+    '+ eigenx.toml[container_guard.containers.worker] { name = "TOKEN", secret = "S0" },',
+  ])
+})
+
+test('release diff shows a new order of a probe’s words, and of the containers', async () => {
+  expect(await diffOf(withProbe('cp', '/a', '/b'), withProbe('cp', '/b', '/a'))).toEqual([
+    expect.stringMatching(/^- .*cache..exec.*"cp","\/a","\/b"/),
+    expect.stringMatching(/^\+ .*cache..exec.*"cp","\/b","\/a"/),
+  ])
+  expect(await diffOf({}, { isReversed: true })).toContain('+ policy.containers "db"')
 })

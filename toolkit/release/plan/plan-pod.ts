@@ -1,9 +1,11 @@
 /** Says in a plan what the hashes stand for: image names, changed values, and what becomes public. Pure. @module */
 
+import { quoteList } from '../../../policy/findings.ts'
 import { readGuardTable } from '../../../policy/guard-table.ts'
 import { repositoryOf } from '../../../policy/image.ts'
 import { parseInitdata } from '../../../policy/initdata/parse.ts'
 import { PIN_KEYS } from '../../../policy/judge/release.ts'
+import { readPodPolicy } from '../../../policy/read/policy-data.ts'
 import type { Initdata } from '../../../policy/types.ts'
 import { bytesToHex, utf8ToBytes } from '../../../sdk/bytes.ts'
 import type { ReleaseContent } from '../../../sdk/chain/app-releases.ts'
@@ -81,9 +83,31 @@ export function explainPod(
         ? []
         : describeIncomparable(next)
   const sidecar = before || recorded || !current ? compareSidecars(before, after, recorded) : []
-  const lines = [...named, ...sidecar, ...warnOfPlainPorts(after), ...values]
+  const lines = [
+    ...hideHostCommands(named, after, next),
+    ...sidecar,
+    ...warnOfPlainPorts(after),
+    ...values,
+  ]
   if (!before || !isOwnInitdata(content, after)) return { content, changes: lines }
   return { content, changes: withOtherSettings(lines, before, after) }
+}
+
+/** A `host` line quotes the command of a probe or hook, which may hold a credential. */
+function hideHostCommands(
+  lines: readonly Change[],
+  { data }: Initdata,
+  values: readonly PlainValue[],
+): Change[] {
+  const hidden = new Set(values.flatMap(({ name, credential }) => (credential ? name : [])))
+  const commands = (readPodPolicy(data)?.containers ?? []).flatMap(({ name, exec }) =>
+    exec.filter((_, index) => hidden.has(`${name}.exec[${index}]`)).map(quoteList),
+  )
+  const hide = (text: string): string =>
+    commands.reduce((rest, command) => rest.replaceAll(command, HIDDEN), text)
+  return lines.map((one) =>
+    one.subject === 'host' && one.detail ? { ...one, detail: hide(one.detail) } : one,
+  )
 }
 
 /** A release's own hash comes first in its pin. A further hash may be that of the release to compare with. */
