@@ -6,7 +6,8 @@
 import { lowerHex } from '../../../sdk/bytes.ts'
 import type { Address, OperatorSet } from '../../../sdk/chain/types.ts'
 import { admit } from '../../../sdk/protocol/admission.ts'
-import type { Winner } from '../../../sdk/protocol/log.ts'
+import { MAX_LEAVE_SECONDS } from '../../../sdk/protocol/leave.ts'
+import { MAX_CONFIG_AGE_SECONDS, type Winner } from '../../../sdk/protocol/log.ts'
 import type { Leave } from '../../../sdk/protocol/types.ts'
 import { dealsTo, type EpochOptions, type View } from './state.ts'
 
@@ -19,6 +20,11 @@ export type LeaveContext = {
 /** Of two statements of one second, all nodes must prefer the same: the one that ends first. */
 export function supersedes(leave: Leave, other: Leave): boolean {
   return (leave.saidAt - other.saidAt || other.notAfter - leave.notAfter) > 0
+}
+
+/** A statement is retained while it, or an older leave, could be valid at a config block. */
+export function isRetained({ saidAt }: Leave, finalTime: number): boolean {
+  return saidAt + MAX_LEAVE_SECONDS + MAX_CONFIG_AGE_SECONDS >= finalTime
 }
 
 /** @param applied - The other leaves that the epoch applies. */

@@ -4,16 +4,11 @@
  * @module
  */
 import type { Address, Hash32 } from '../../../sdk/chain/types.ts'
-import { MAX_LEAVE_SECONDS } from '../../../sdk/protocol/leave.ts'
-import {
-  type LogState,
-  lastWinner,
-  MAX_CONFIG_AGE_SECONDS,
-  type Winner,
-} from '../../../sdk/protocol/log.ts'
+import { type LogState, lastWinner, type Winner } from '../../../sdk/protocol/log.ts'
 import type { Write } from '../../store/store.ts'
 import { dropExpiredCandidates } from './candidates.ts'
 import { NO_CONFIRMATIONS, retainedWinners } from './erasure.ts'
+import { isRetained } from './leaves.ts'
 import {
   type Confirmations,
   type EpochOptions,
@@ -75,10 +70,7 @@ export function prune(
     shares: state.shares.filter(
       ({ epoch, output }) => (epoch >= open && !expired.has(output)) || isWinner(log, output),
     ),
-    // Retained for as long as an older leave of the same operator could be valid at a config block.
-    leaves: state.leaves.filter(
-      ({ saidAt }) => saidAt + MAX_LEAVE_SECONDS + MAX_CONFIG_AGE_SECONDS >= state.finalTime,
-    ),
+    leaves: state.leaves.filter((leave) => isRetained(leave, state.finalTime)),
   }
   const lists = ['attempts', 'abandoned', 'complaints', 'shares', 'leaves'] as const
   const dropped =
