@@ -1,14 +1,15 @@
 /** What a node has observed about a reshare that does not finish, for its status. @module */
 import type { Address } from '../../sdk/chain/types.ts'
-import { lastWinner } from '../../sdk/protocol/log.ts'
+import { type LogState, lastWinner } from '../../sdk/protocol/log.ts'
 import { operatorsByAddress } from '../../sdk/protocol/terms.ts'
 import { type EpochCache, roundOf } from './memory/cache.ts'
 import { disputeContext, isDueNow } from './memory/disputes.ts'
 import { isEstablished } from './rules/disputes.ts'
 import { signingKeyId } from './rules/member-list.ts'
+import { isSettled } from './rules/state.ts'
 import { type Findings, isBarredNext } from './rules/status.ts'
 
-/** After each poll: notes since when a reshare has been due, and since when a leave has waited. */
+/** After each poll: notes since when a reshare has been due or repeated, and a leave has waited. */
 export function trackDelays(cache: EpochCache): void {
   const { deps, state, view } = cache.runtime
   const round = roundOf(cache)
@@ -17,6 +18,20 @@ export function trackDelays(cache: EpochCache): void {
   round.dueSince = isDue ? Math.min(round.dueSince ?? now, now) : undefined
   const isWaiting = (view().waitingLeaves ?? []).length > 0
   cache.leaveWaitingSince = isWaiting ? Math.min(cache.leaveWaitingSince ?? now, now) : undefined
+  const isRepeating = isRepeated(cache, isDue)
+  cache.repeatedSince = isRepeating ? Math.min(cache.repeatedSince ?? now, now) : undefined
+}
+
+/** Whether an entry was voided after the newest settled output, and the reshare is still needed. */
+function isRepeated({ runtime }: EpochCache, isDue: boolean): boolean {
+  const state = runtime.state()
+  const { pending } = runtime.view()
+  const settled = state.log.winners.findLast((winner) => isSettled(winner, state))?.output.epoch
+  if (settled === undefined) return false
+  const countUnsettled = ({ winners }: LogState): number =>
+    winners.filter(({ output }) => output.epoch > settled).length
+  const voided = pending.nextEpoch - settled - 1 - countUnsettled(pending)
+  return voided > 0 && (isDue || countUnsettled(pending) + countUnsettled(state.log) > 0)
 }
 
 export function findingsOf(cache: EpochCache): Findings {

@@ -59,7 +59,7 @@ const STALLED_TIMEOUTS = 5
 
 /**
  * @param now - Unix milliseconds.
- * @param since - Since when a reshare has been due, and since when a leave has waited.
+ * @param since - Since when a reshare has been due or repeated, and since when a leave has waited.
  */
 export function epochStatus(
   state: NodeState,
@@ -69,7 +69,7 @@ export function epochStatus(
     'reshareSeconds' | 'attemptMs' | 'admission' | 'named' | 'exactMembers'
   >,
   now: number,
-  since: { due?: number | undefined; leave?: number | undefined } = {},
+  since: Partial<Record<'due' | 'repeated' | 'leave', number | undefined>> = {},
 ) {
   const isLongAgo = (at: number = now): boolean => now - at > STALLED_TIMEOUTS * options.attemptMs
   const settled = state.log.winners.findLast((winner) => isSettled(winner, state))
@@ -89,9 +89,10 @@ export function epochStatus(
     finalTime: state.finalTime,
     /** Unix milliseconds at which this node first saw the current epoch open. */
     openedAt,
-    /** A reshare is overdue: its attempts fail, or none can start. */
+    /** A reshare is overdue: its attempts fail, none can start, or its entry was voided. */
     stalled:
-      (phase !== 'settling' && [openedAt, since.due].some(isLongAgo)) || isLongAgo(since.leave),
+      (phase !== 'settling' && [openedAt, since.due].some(isLongAgo)) ||
+      [since.repeated, since.leave].some(isLongAgo),
     /**
      * Unix seconds from which the next epoch is due; `undefined` if only a change of members or
      * keys triggers one.
