@@ -156,8 +156,14 @@ test('release diff shows secrets that two containers swap', async () => {
 
 test('release diff shows a new order of a probe’s words, and of the containers', async () => {
   expect(await diffOf(withProbe('cp', '/a', '/b'), withProbe('cp', '/b', '/a'))).toEqual([
-    expect.stringMatching(/^- .*cache..exec.*"cp","\/a","\/b"/),
-    expect.stringMatching(/^\+ .*cache..exec.*"cp","\/b","\/a"/),
+    '- policy.containers[cache].exec[0] "/a"',
+    '- policy.containers[cache].exec[0] "/b"',
+    '+ policy.containers[cache].exec[0] "/b"',
+    '+ policy.containers[cache].exec[0] "/a"',
   ])
+  // Scripts match this path.
+  expect(await diffOf(withProbe('cp', '/a'), withProbe('cp', '/a', '/b'))).toContain(
+    '+ policy.containers[cache].exec[][] "/b"',
+  )
   expect(await diffOf({}, { isReversed: true })).toContain('+ policy.containers "db"')
 })

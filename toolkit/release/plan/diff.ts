@@ -150,14 +150,16 @@ function linesOfText(path: string, text: string): Line[] {
 function flatten(value: JsonValue, path: string): Line[] {
   if (isJsonObject(value))
     return Object.entries(value).flatMap(([key, item]) => flatten(item, `${path}.${key}`))
-  // A list inside a list is the command of a probe or hook.
-  if (!isJsonArray(value) || value.length === 0 || /(?:\.args|\[\])$/i.test(path)) {
+  if (!isJsonArray(value) || value.length === 0 || /\.args$/i.test(path)) {
     const place = /^policy\.containers\[[^\]]*\]\.name$/.test(path)
       ? 'policy.containers'
       : undefined
     return [{ path, value: JSON.stringify(value), place }]
   }
   return value.flatMap((item, index) => {
+    // A list inside a list is the command of a probe or hook.
+    if (isJsonArray(item))
+      return flatten(item, `${path}[]`).map((word) => ({ ...word, place: `${path}[${index}]` }))
     if (!isJsonObject(item)) return flatten(item, `${path}[]`)
     return flatten(item, `${path}[${typeof item.name === 'string' ? item.name : index}]`)
   })
