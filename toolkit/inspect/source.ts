@@ -74,9 +74,13 @@ export async function sourceRow(
   const listed = images.slice(0, MAX_IMAGES)
   const find = createFinder(options)
   const digests = new Set(listed.map(digestOf))
-  const checked = await mapConcurrently(listed, async (image) =>
-    checkImage(image, await find(image), digests, options.repositories),
-  )
+  const outages = new Map<string, string>()
+  const checked = await mapConcurrently(listed, async (image) => {
+    const found = await find(image)
+    // Also beside a valid bundle: the unread one may name another repository or commit.
+    if (found.outage !== undefined) outages.set(image, found.outage)
+    return checkImage(image, found, digests, options.repositories)
+  })
   const sources = checked.flatMap((one) => ('kind' in one ? [] : one))
   const refused = checked.flatMap((one) => ('kind' in one ? one : []))
   const isReviewable = ({ kind, image }: Problem): boolean =>
@@ -86,7 +90,6 @@ export async function sourceRow(
     isReviewable(one) && (!required || sources.length > 0)
   const missing = refused.filter(isAcceptable)
   const problems = refused.filter((one) => !isAcceptable(one))
-  const outages = new Map(refused.flatMap(({ image, outage }) => (outage ? [[image, outage]] : [])))
   const details = sources.flatMap((source): Detail[] =>
     Object.entries(source).filter(([, value]) => value !== ''),
   )
@@ -127,7 +130,7 @@ const shortenReason = (reason: string): string =>
   reason.length > MAX_REASON ? `${reason.slice(0, MAX_REASON)}…` : reason
 
 export const describeOutages = (causes: readonly string[]): string =>
-  `A registry is unavailable, so try again later: ${nameSome(causes.map(shortenReason))}.`
+  `A registry is unavailable, so try again later: ${nameSome(causes.map(shortenReason).sort())}.`
 
 /** Without digests, because the review has them. */
 function describeMissing(missing: readonly Problem[]): string {
@@ -170,11 +173,11 @@ async function checkImage(
     const reasons = new Set(refusals.map(({ reason }) => reason))
     return { image, kind, reason: [...reasons].join('; '), outage }
   }
-  if (outage !== undefined) return { image, kind: 'missing', reason: outage, outage }
-  if (fault !== undefined) return { image, kind: 'missing', reason: fault }
-  return statements.some(({ subjects }) => ![...subjects].some((one) => digests.has(one)))
-    ? { image, kind: 'failed', reason: 'its provenance is for another digest' }
-    : { image, kind: 'missing', reason: 'no build provenance was found' }
+  const hasStray = statements.some(({ subjects }) => ![...subjects].some((one) => digests.has(one)))
+  if (hasStray && fault === undefined)
+    return { image, kind: 'failed', reason: 'its provenance is for another digest', outage }
+  const reason = outage ?? fault ?? 'no build provenance was found'
+  return { image, kind: 'missing', reason, outage }
 }
 
 /** Parses and verifies each bundle at most once, and loads the verifier for the first one. */

@@ -18,13 +18,21 @@ const APP = store('manifests', { config: { digest: config }, layers: [] })
 const [DB, FORGED] = [digestOf(8), digestOf(9)]
 const bundle = await attest(APP)
 attach(APP, bundle)
-attach(FORGED, await attest(FORGED, { 11: 'self-hosted' }))
+const [forged, stray] = [await attest(FORGED, { 11: 'self-hosted' }), await attest(digestOf(6))]
+attach(FORGED, forged)
 const PROVENANCE = `blobs/${store('blobs', bundle)}`
 const healthy = new Map(resources)
 afterEach(() => {
   resources.clear()
   for (const entry of healthy) resources.set(...entry)
 })
+
+/** Adds a first referrer, for which the registry responds with HTTP 500. */
+function attachUnread(digest: string): void {
+  const index = JSON.parse(String(resources.get(`referrers/${digest}`)))
+  index.manifests.unshift({ ...index.manifests[0], digest: digestOf(7) })
+  resources.set(`referrers/${digest}`, JSON.stringify(index)).set(`manifests/${digestOf(7)}`, 500)
+}
 
 function podOf(...digests: string[]) {
   const images = digests.map((digest) => `${name}@${digest}`)
@@ -95,13 +103,24 @@ describe.each([
     })
   })
 
-  test('an invalid bundle beside an unread one is unknown, even with an accepted digest', async () => {
-    const index = JSON.parse(String(resources.get(`referrers/${FORGED}`)))
+  test.each([
+    ['an invalid bundle', forged],
+    ['another digest’s bundle', stray],
+  ])('%s beside an unread one is unknown, even with an accepted digest', async (_, wrong) => {
     resources.delete(`referrers/${FORGED}`)
     const { offered } = await run([], DISHONEST)
-    index.manifests.push({ digest: digestOf(7) })
-    resources.set(`referrers/${FORGED}`, JSON.stringify(index)).set(`manifests/${digestOf(7)}`, 500)
+    attach(FORGED, wrong)
+    expect(await run(offered, DISHONEST)).toMatchObject({ title: 'Verification failed' })
+    attachUnread(FORGED)
     expect(await run(offered, DISHONEST)).toMatchObject(unknown(500))
+  })
+
+  test('a valid bundle after an unread one gives no new hash', async () => {
+    const accepted = await accept()
+    // The unread bundle may name another repository or commit, and so lead to another hash.
+    attachUnread(APP)
+    expect(await run()).toMatchObject(unknown(500))
+    expect(await run(accepted)).toMatchObject({ title: 'Verified', exitCode: 0 })
   })
 
   if (flags.repositories.length === 0) return
