@@ -47,6 +47,8 @@ export type Section = {
   lines: Line[]
   /** Those of `lines` that only repeat another line. The hash covers them, and the reader is spared them. */
   repeats: Line[]
+  /** Those of `lines` that are variables of the image. The hash tells them only by their place. */
+  ofImage?: Line[]
 }
 
 export const linesOf = ({ heading, image, lines }: Section): Line[] => [heading, ...image, ...lines]
@@ -103,6 +105,7 @@ export function compareContainer(
   const access = listAccess(unguarded, pod)
     .filter(([label]) => label !== 'host sets')
     .sort()
+  const further = withoutLines(access, compared)
   const origin = attested
     ? `${repositoryOf(image)} (built from ${attested.repository.toLowerCase()})`
     : `${image} (${PHRASES.sourceUnknown})`
@@ -113,9 +116,10 @@ export function compareContainer(
     // The guard's lines are unsorted, so that a file's lines keep their order.
     lines: uniqueLines([...compared, ...access, ...(guarded?.lines ?? [])]),
     repeats: [
-      ...withoutLines(access, compared).filter(([label]) => COMPARED.includes(label)),
+      ...further.filter(([label]) => COMPARED.includes(label)),
       ...findWallets(container).map((wallet): Line => ['sealed', describeSealed(wallet)]),
     ],
+    ofImage: further.filter(([label]) => label === 'variable'),
   }
 }
 

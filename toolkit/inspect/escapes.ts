@@ -4,7 +4,7 @@ import type { Detail } from '../assessment/verdict.ts'
 import { UNSORTED_LABELS } from './review-text.ts'
 
 /** The labels of a review's lines, with those that `review-text.ts` adds. */
-const SHOWN_LABELS = [...LABELS, 'release', 'exact name', '[-+]'].join('|')
+const SHOWN_LABELS = [...LABELS, 'release', 'exact name', 'image variable', '[-+]'].join('|')
 /** How the unchanged lines of a difference begin. They have no label of their own. */
 const CONTEXT = `(?:${SHOWN_LABELS}): /|(?:${UNSORTED_LABELS.join('|')}): `
 /** Where a terminal wraps a long value at this space, the rest would look like a line of its own. */

@@ -99,8 +99,11 @@ const keyOf = ([label, value]: Detail): string =>
 /** A repeated line is left out only if the other lines leave no doubt about it. */
 function show(section: Section): Detail[] {
   const names = section.container ? listAmbiguousNames(section.container) : []
+  const ofImage = new Set(section.ofImage?.map(String))
   return [
-    ...withoutLines(linesOf(section), names.length === 0 ? section.repeats : []).map(explain),
+    ...withoutLines(linesOf(section), names.length === 0 ? section.repeats : []).map(
+      (line): Detail => (ofImage.has(String(line)) ? ['image variable', line[1]] : explain(line)),
+    ),
     ...names.map((name): Detail => ['exact name', JSON.stringify(name)]),
   ]
 }

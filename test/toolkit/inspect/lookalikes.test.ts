@@ -105,3 +105,21 @@ test.each(['pinned mount: /a', 'wallet in variable: W', 'RPC provider: https://a
     expect(escapeLine(['+', value])[1]).toContain(`\\u{20}${line}`)
   },
 )
+
+test('a change shows whether a variable that names a file of the host is the image’s own', () => {
+  const { containers, pod } = appOf([PLAIN]).current?.workloads[0] ?? expect.unreachable()
+  const base = containers[0] ?? expect.unreachable()
+  const sectionOf = (env: string[], own: string[]): Section =>
+    compareContainer({ ...base, env, readonly_root: true }, pod, {
+      repository: '',
+      commit: '',
+      config: { env: own },
+    })
+  const env = ['A=/etc/hosts']
+  const [before, ofPod, ofImage] = [sectionOf([], []), sectionOf(env, []), sectionOf(env, env)]
+  expect(linesOf(ofImage)).not.toEqual(linesOf(ofPod))
+  for (const describe of [describeStep, describeChange])
+    expect(describe(step, [[before]], [[ofImage]])).not.toEqual(
+      describe(step, [[before]], [[ofPod]]),
+    )
+})
