@@ -54,7 +54,7 @@ export const isTemporary = (fault: Fault): boolean => TEMPORARY.includes(fault)
 
 /**
  * One provider's vote, from its responses for a block that may have expired and for its header.
- * @param mustExist - The block lies below an agreed head, so null cannot mean "no such block".
+ * @param mustExist - The block lies below an agreed head, so null or "not found" cannot mean "no such block".
  */
 export function chooseResponse(
   block: BlockResponse,
@@ -63,6 +63,7 @@ export function chooseResponse(
 ): BlockResponse {
   if (header.kind === 'value' && header.value !== undefined) return header
   if (header.kind === 'fault' && isTemporary(header.fault)) return header
-  const hasExpired = block.kind === 'fault' ? block.fault === 'pruned history' : mustExist
+  const fault = block.kind === 'fault' ? block.fault : 'lacks the block'
+  const hasExpired = fault === 'pruned history' || (mustExist && fault === 'lacks the block')
   return hasExpired ? { kind: 'fault', fault: NO_HEADER } : block
 }

@@ -121,6 +121,12 @@ describe.each([
   })
 })
 
+test('"not found" for a block below the head names the missing header, as null does', async () => {
+  const old = { error: { code: -32000, message: 'block 7 not found' } }
+  const { reader } = await connect({ old, header: NO_METHOD })
+  await expect(reader.blockByNumber(OLD.number)).rejects.toThrow('does not serve its header')
+})
+
 test('providers with full history get no request for a header, even if one lags', async () => {
   const { reader, methods } = await connect({ head: HEAD + 1 }, {}, { head: HEAD - 1 })
   expect(await reader.blockByNumber(OLD.number)).toEqual(OLD)
