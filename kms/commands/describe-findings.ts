@@ -21,7 +21,10 @@ export function describeFindings(protocol: NonNullable<KeyReport['protocol']>): 
     ...disputes.map(
       ({ member, claimants, isEstablished }): Row =>
         isEstablished
-          ? ['observed', `${member} does not serve one encryption key to all members`]
+          ? [
+              'observed',
+              `${member}: members got different encryption keys from its URL. A new key can cause that too`,
+            ]
           : [
               'claimed',
               `${member}: its key is disputed by ${claimants.join(' ')}. Either side may be at fault`,

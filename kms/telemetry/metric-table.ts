@@ -61,7 +61,7 @@ export const METRICS = {
     protocol_phase: ['1 for the phase of the pending epoch.', 'phase'],
     protocol_epoch_open_seconds: ['Since the pending epoch was opened.'],
     protocol_stalled: [
-      '1 when a reshare is overdue: its attempts fail, or none can start.',
+      '1 when a reshare is overdue: its attempts fail, none can start, or its entry was vetoed.',
       'platform',
     ],
     protocol_removals_waiting: ['1 while the removal limit holds up reshares.', 'platform'],

@@ -249,7 +249,7 @@ const TABLE = {
     since: '0.11',
     optIns: [],
     effect:
-      'Only `release rotate --network FILE` moves an app. Without that option, another network’s `network.toml` stops the command',
+      'Only `release rotate --network FILE` moves an app. Without that option, another network’s `network.toml` beside `eigenx.toml` stops the command',
   },
 } as const satisfies Record<string, Row | Rule>
 
