@@ -1,12 +1,10 @@
 /** How `deploy` and `release prepare` print findings: each once, and a known limit only by its code. @module */
 import type { Finding } from '../../policy/types.ts'
-import { tryJson } from '../../sdk/bytes.ts'
 import type { Change } from '../chain/changes.ts'
 import type { Io } from '../io.ts'
 import { result, tellUser, warnUser } from '../notices.ts'
 import { isLineOf } from '../release/folder/host-access.ts'
 import type { PlanLine } from '../release/publish/outcome-text.ts'
-import { findCredential } from '../secrets/detector.ts'
 import { createPaint, describeFindings } from '../terminal.ts'
 
 /**
@@ -44,16 +42,6 @@ export function mergeIntoPlan(
   }
 }
 
-const FIRST_COMMAND = /, the first (.*)\.$/s
-
-/** Omits a probe's command that looks like a credential, or that is shortened and so cannot be judged. */
-function withoutCredential(one: Finding): Finding {
-  if (one.code !== 'EXEC_ALLOWED') return one
-  const words = tryJson(FIRST_COMMAND.exec(one.message)?.[1] ?? '')
-  const isHarmless = Array.isArray(words) && findCredential('', words.join(' ')) === undefined
-  return isHarmless ? one : { ...one, message: one.message.replace(FIRST_COMMAND, '.') }
-}
-
 /** Warnings come last, where the eye is. @param known - Only their codes are printed. */
 export function printFindings(io: Io, news: readonly Finding[], known: readonly Finding[]): void {
   const isWarning = (one: Finding): boolean => one.severity === 'warn' && !isLimit(one)
@@ -63,15 +51,14 @@ export function printFindings(io: Io, news: readonly Finding[], known: readonly 
     tellUser(io, result(`Still applies: ${limits} (known limits, see docs/reference/findings.md).`))
   if (unresolved) warnUser(io, `still unresolved: ${unresolved}. --verbose shows what to do.`)
   const isNotice = ({ severity }: Finding): boolean => io.isBrief === true && severity !== 'refuse'
-  const shown = news.map(withoutCredential)
-  const notices = shown
+  const notices = news
     .filter(isNotice)
     .toSorted((a, b) => Number(isWarning(a)) - Number(isWarning(b)))
   for (const one of joinPaths(notices)) {
     const text = `${one.path ? `${one.path}: ` : ''}${one.message} (${one.code})`
     tellUser(io, { level: isWarning(one) ? 'warning' : 'note', text })
   }
-  const others = shown.filter((one) => !isNotice(one))
+  const others = news.filter((one) => !isNotice(one))
   for (const line of describeFindings(others, createPaint(io.color), io.columns)) io.err(line)
 }
 

@@ -3,9 +3,9 @@ import { expect, test } from 'vitest'
 import { createPlanPrinter } from '../../../toolkit/cli/deploy-plan.ts'
 import type { Io } from '../../../toolkit/io.ts'
 import { parseReleaseSettings } from '../../../toolkit/settings/settings.ts'
-import { checkout, podOf } from '../release/kit.ts'
+import { checkout, podOf } from './kit.ts'
 
-/** What `release prepare` prints, and what `deploy` prints while the probe has no line in the plan. */
+/** What `release prepare` prints, the findings of `--json`, and what `deploy` prints while the probe has no line in the plan. */
 async function outputsOf(...command: string[]): Promise<string[]> {
   const probe = `      livenessProbe: ${JSON.stringify({ exec: { command } })}\n`
   const app = checkout({ 'pod.yaml': podOf(0) + probe, 'eigenx.release.toml': 'disclose = true' })
@@ -21,7 +21,7 @@ async function outputsOf(...command: string[]): Promise<string[]> {
     printer.onPlan([])
     return lines.join('\n')
   }
-  return [`${text}\n${said}`, deploy(true), deploy(false)]
+  return [`${text}\n${said}`, JSON.stringify(findings), deploy(true), deploy(false)]
 }
 
 test.each([
@@ -35,5 +35,5 @@ test.each([
 })
 
 test('a finding quotes a harmless probe', async () => {
-  for (const output of await outputsOf('pg_isready')) expect(output).toContain('["pg_isready"]')
+  for (const output of await outputsOf('pg_isready')) expect(output).toContain('pg_isready')
 })
