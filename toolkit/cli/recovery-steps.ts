@@ -6,10 +6,12 @@ import { printable } from '../../sdk/node/printable.ts'
 import { shellWord } from '../../sdk/node/shell.ts'
 import { parseAppLabel } from '../app-label.ts'
 import { fingerprint } from '../chain/release-info.ts'
-import { DOTENV } from '../compose/sources.ts'
+import type { Lock } from '../compose/lock.ts'
+import { DOTENV, pathOfId } from '../compose/sources.ts'
 import { readEigenxToml } from '../eigenx-toml.ts'
 import { type Io, readTextInput } from '../io.ts'
 import { type DeployOptions, FOLDER } from '../release/deploy/deploy.ts'
+import { fromHere, readEntry } from '../release/folder/compose-entries.ts'
 import { readAppLock } from '../release/folder/compose-lock.ts'
 import { formatInit, usesDotenv } from '../release/folder/compose-sources.ts'
 import { DEFAULT_ENV_FILE, DEFAULT_MANIFEST, nameFromImage } from '../release/prepare/deployment.ts'
@@ -29,11 +31,6 @@ type Flags = DeployOptions & { context?: string; state?: string }
 
 const CONFIG = 'eigenx.toml'
 const NETWORK = 'network.toml'
-/** The file stays, because its key may turn up. */
-const SET_ASIDE = [
-  `mv ${FOLDER}/${VAULT} ${FOLDER}/${VAULT}.locked`,
-  `rm -f ${FOLDER}/encryptedEnv.hex`,
-]
 const DELIVERY_FLAGS: Readonly<Partial<Record<ListedSecret['delivery'], string>>> = {
   'app-only': ' --app-only',
   kbs: ' --provider kbs',
@@ -45,6 +42,16 @@ const flag = (name: string, value: string | undefined): string =>
 
 const formatSteps = (text: string, steps: readonly string[], ...after: string[]): string =>
   [text, ...steps.map((step) => `  ${step}`), ...after].map((line) => printable(line)).join('\n')
+
+const listRelease = async (io: Io): Promise<readonly string[]> =>
+  (await io.listFolder(FOLDER).catch(() => undefined)) ?? []
+
+/** The file stays under an unused name, because its key may turn up. */
+function setAside(files: readonly string[]): string[] {
+  let name = `${VAULT}.locked`
+  for (let number = 2; files.includes(name); number++) name = `${VAULT}.locked${number}`
+  return [`mv ${FOLDER}/${VAULT} ${FOLDER}/${name}`, `rm -f ${FOLDER}/encryptedEnv.hex`]
+}
 
 /** A provider's URL may hold an API key. */
 const formatChain = (flags: Flags): string =>
@@ -113,7 +120,7 @@ export async function adviseLostKey(io: Io, flags: Flags): Promise<string> {
     : 'The app keeps its derived wallet.'
   return formatSteps(
     `Only if nobody has a key, seal every value again. ${wallet}`,
-    [...SET_ASIDE, ...steps, `${formatDeploy(flags)} --allow-stale`],
+    [...setAside(await listRelease(io)), ...steps, `${formatDeploy(flags)} --allow-stale`],
     ...notes,
   )
 }
@@ -127,7 +134,7 @@ async function planNewApp(
   flags: Flags,
   initFlags: string,
 ): Promise<Steps> {
-  const files = (await io.listFolder(FOLDER).catch(() => undefined)) ?? []
+  const files = await listRelease(io)
   const records = ['initdata.toml', 'sources.json'].filter((name) => files.includes(name))
   const remove = `rm ${[CONFIG, ...records.map((name) => join(FOLDER, name))].join(' ')}`
   const init = `eigenx-tee init${initFlags}${flag('image', await readGuardedImage(io))}${formatChain(flags)}`
@@ -141,14 +148,16 @@ async function planNewApp(
   const secrets = listStored(await readSecrets(io, FOLDER, flags.key))
   if (!isLocked) {
     if (secrets.some(({ name }) => isMnemonicName(name)))
-      notes.push('The new app also gets the imported mnemonic, and so uses that wallet.')
+      notes.push(
+        'The new app also gets the imported mnemonic, and uses that wallet, not the derived one.',
+      )
     const reseal = `eigenx-tee secrets reseal${flag('key', flags.key)}`
     return { steps: [remove, init, reseal, formatDeploy(flags)], notes }
   }
   const others = secrets.filter(({ name }) => !isMnemonicName(name))
   const sealing = await planSealing(io, others, flags)
   return {
-    steps: [...SET_ASIDE, remove, init, ...sealing.steps, formatDeploy(flags)],
+    steps: [...setAside(files), remove, init, ...sealing.steps, formatDeploy(flags)],
     notes: [
       `Your key does not open ${VAULT}, so the new app gets your own values.`,
       ...sealing.notes,
@@ -200,9 +209,24 @@ async function planSealing(
     needed.push('an empty MNEMONIC')
   const notes = [
     ...(inFile === undefined ? [`First write ${file}. The app had: ${needed.join(', ')}.`] : []),
+    ...(lock ? await describeMissingFiles(io, lock) : []),
     ...(typed.length > 0 ? ['"secrets set" reads the value from standard input.'] : []),
   ]
   return { steps, notes }
+}
+
+/** A conversion without a private file would count that file as removed. */
+async function describeMissingFiles(io: Io, lock: Lock): Promise<string[]> {
+  const notes: string[] = []
+  for (const { id, kind, variables = [] } of lock.sources) {
+    if (kind !== 'private' || id === DOTENV) continue
+    const path = pathOfId(resolve(lock.folder), id, new Map())
+    if (path !== undefined && (await readEntry(io, '.', path)).kind !== 'missing') continue
+    const name = path === undefined ? `${id}, if that file is missing` : fromHere(path)
+    const had = variables.length > 0 ? ` The app had: ${variables.join(', ')}.` : ''
+    notes.push(`First write ${name}.${had}`)
+  }
+  return notes
 }
 
 /** @returns `undefined` if the file cannot be read. */

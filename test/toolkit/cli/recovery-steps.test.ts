@@ -6,6 +6,7 @@ import {
   adviseOtherSimulator,
   adviseTakenId,
 } from '../../../toolkit/cli/recovery-steps.ts'
+import { converted, ioOf } from '../compose/follow-kit.ts'
 import { APP, checkout, committed, configOf, readerOf, WORDS } from '../release/kit.ts'
 
 const config = parseEigenxToml(configOf(APP))
@@ -45,6 +46,25 @@ it('the steps for a clone overwrite no foreign network file, and request no mnem
   const advice = await adviseOtherSimulator(io, config, {}, '.eigenx-sim')
   expect(advice).toMatch(/NEW derived wallet.*init --network \.eigenx-sim.*set IN_FILE/s)
   expect(advice).not.toMatch(/cp |reseal|MNEMONIC/)
+})
+
+it('the steps name each private file that a clone lacks, and keep a file that was set aside', async () => {
+  const { files } = await converted({
+    'compose.yaml': `services:
+  app: { image: a, env_file: app.env, secrets: [token] }
+secrets:
+  token: { file: ./token.txt }
+`,
+    '.env': '',
+    'app.env': 'API_KEY=example-api-key',
+    'token.txt': 'example-token',
+  })
+  expect(await adviseLostKey(ioOf(files), {})).not.toContain('First write')
+  const { 'app.env': _, 'token.txt': __, ...clone } = files
+  const advice = await adviseLostKey(ioOf({ ...clone, 'release/secrets.jwe.locked': '' }), {})
+  expect(advice).toContain('First write app.env. The app had: API_KEY.')
+  expect(advice).toContain('First write token.txt.')
+  expect(stepsOf(advice)?.[0]).toBe('mv release/secrets.jwe release/secrets.jwe.locked2')
 })
 
 it('deploy does not send the app of a deleted simulator to a cluster', async () => {
