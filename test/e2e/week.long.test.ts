@@ -111,7 +111,9 @@ describe('a week with the simulator', { timeout: 2 * PATIENCE_MS }, () => {
     await succeed('mkdir ../bot/src && cd ../bot/src')
     const said = await show()
     expect(said).toMatch(/^warning: .*shop\), not those of this folder’s app/m)
-    expect(walletIn(await follow(said))).toBe(wallets.bot)
+    const deployed = await follow(said)
+    expect(walletIn(deployed)).toBe(wallets.bot)
+    expect(deployed).toMatch(/^note: .*no longer runs the app of \S+shop/m)
     expect(await show()).toMatch(/^got key-of-bot\/typed-by-hand\/\//)
   })
 
@@ -168,16 +170,17 @@ describe('a week with the simulator', { timeout: 2 * PATIENCE_MS }, () => {
   test('a teammate’s clone has neither the simulator, nor .env, nor the secrets key', async () => {
     await succeed('exit 0')
     await succeed(
-      'cp -r . ~/clone && cd ~/clone && rm -r .env .eigenx-sim && mkdir ~/teammate && HOME=~/teammate',
+      'cp -r . ~/clone && cd ~/clone && rm -r .env settings.ini .eigenx-sim && mkdir ~/teammate && HOME=~/teammate',
     )
     expect(await succeed(START)).toMatch(/"stand-in" .*API_KEY/)
     // On one machine, the clone's network.toml leads to the first simulator.
     const [flag] = /--state \S+$/m.exec(await stop('eigenx-tee deploy', /as in a clone/)) ?? []
     const advice = await stop(
       `eigenx-tee deploy ${flag}`,
-      /NEW derived wallet.*First write \.env.*MNEMONIC/s,
+      /NEW derived wallet.*First write \.env.*MNEMONIC.*First write settings\.ini/s,
     )
     await succeed('printf "MNEMONIC=\\nAPI_KEY=of-teammate\\nSHOP_ONLY=also-theirs\\n" > .env')
+    await succeed('cp ../shop/settings.ini .')
     await follow(advice)
     expect(await show()).toMatch(/^got of-teammate\/\/also-theirs/)
   })

@@ -18,7 +18,7 @@ import { describeWallet } from '../release/rollout/wallet.ts'
 import { LockedOutError } from '../secrets/open.ts'
 import { readSettings, settingsPath } from '../settings/settings.ts'
 import { findSimulator, OtherSimulatorError, rethrowWithSimulator } from '../sim/deploy-target.ts'
-import { noteOutdatedShell, warnOfCopy } from '../sim/shell.ts'
+import { noteNewPod, readPod, warnOfCopy } from '../sim/shell.ts'
 import { readDefaultProviders } from './default-providers.ts'
 import { describeSigner, findDefaultSigner } from './default-signer.ts'
 import { adviseFindings, rethrowWithSettings } from './deploy-advice.ts'
@@ -59,6 +59,7 @@ export async function runDeploy(given: Io, flags: Flags): Promise<ExitCode> {
       ? await findSimulator(io, config, FOLDER, flags).catch(rethrowWithSteps)
       : undefined
   if (simulator) await warnOfCopy(io, simulator.state)
+  const earlierPod = simulator && (await readPod(simulator.state))
   const standing = isBrief ? await openStandingWarnings(io, config.appId) : undefined
   const settings = await readSettings(io, settingsPath(undefined))
   const { flush, ...printers } = createPlanPrinter(io, flags, settings, standing)
@@ -112,7 +113,7 @@ export async function runDeploy(given: Io, flags: Flags): Promise<ExitCode> {
   for (const reason of lock ? [describeTimelock(lock)] : reasons)
     say(fold(printableLines(reason.replace(/^/gm, '  ')), process.stderr.columns))
   if (isSuccess && wallet !== undefined) say(describeWallet(wallet, isBrief))
-  if (status === 'deployed' && simulator) await noteOutdatedShell(io, simulator.state)
+  if (status === 'deployed' && simulator) await noteNewPod(io, simulator.state, earlierPod)
   if (flags.envFile === undefined && findings.some(({ code }) => code === 'SEALED_VALUE_UNKNOWN'))
     io.err('To seal the secrets of a .env file, pass --env-file .env')
   const json = {

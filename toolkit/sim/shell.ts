@@ -11,6 +11,8 @@ import { readEnvironment, runCommand } from './run.ts'
 import { markPrompt } from './shell-prompt.ts'
 import {
   describeCopy,
+  describeOtherFiles,
+  describeReplaced,
   describeValues,
   listInherited,
   listOutdated,
@@ -21,7 +23,7 @@ import {
 const inherited = (): NodeJS.ProcessEnv => process.env
 
 /** @returns `undefined` from the simulator of a version before 0.11.0. */
-async function readPod(state: string): Promise<PodFacts | undefined> {
+export async function readPod(state: string): Promise<PodFacts | undefined> {
   const { isOk, text } = await callSimulator(state, 'pod', '')
   return isOk ? JSON.parse(text) : undefined
 }
@@ -29,6 +31,13 @@ async function readPod(state: string): Promise<PodFacts | undefined> {
 /** Empty if a command finds this simulator by itself. */
 const formatStateFlag = async (io: Io, state: string): Promise<string> =>
   resolve(await chooseState(io)) === resolve(state) ? '' : ` --state ${shellWord(resolve(state))}`
+
+/** The working directory, if it has a manifest or `.env`. */
+async function findProject(io: Io): Promise<string | undefined> {
+  const names = (await io.listFolder('.').catch(() => undefined)) ?? []
+  const isProject = [DEFAULT_MANIFEST, DEFAULT_ENV_FILE].some((name) => names.includes(name))
+  return isProject ? resolve('.') : undefined
+}
 
 /** Warns if the pod runs this folder's app as another folder released it. */
 export async function warnOfCopy(io: Io, state: string): Promise<void> {
@@ -47,9 +56,8 @@ export async function runWithPod(
 ): Promise<number> {
   const pod = await readPod(state)
   if (pod !== undefined) {
-    const names = (await io.listFolder('.').catch(() => undefined)) ?? []
-    const isProject = [DEFAULT_MANIFEST, DEFAULT_ENV_FILE].some((name) => names.includes(name))
-    const isOther = isProject && pod.folder !== resolve('.')
+    const project = await findProject(io)
+    const isOther = project !== undefined && pod.folder !== project
     const [app, flag] = [await findFolderApp(io), await formatStateFlag(io, state)]
     for (const notice of describeValues(pod, app, isOther, flag)) tellUser(io, notice)
     await warnOfCopy(io, state)
@@ -65,11 +73,20 @@ export async function runWithPod(
 }
 
 /** After a command has replaced the pod. That command has succeeded, even if a variable cannot be read. */
-export async function noteOutdatedShell(io: Io, state: string): Promise<void> {
+export async function noteNewPod(
+  io: Io,
+  state: string,
+  before: PodFacts | undefined,
+): Promise<void> {
   try {
     const pod = await readPod(state)
+    if (pod === undefined) return
+    const notices = pod.isOwn
+      ? describeOtherFiles(pod, await findProject(io))
+      : describeReplaced(before, pod)
+    for (const notice of notices) tellUser(io, notice)
     const current = await readEnvironment(state, 'environment', '')
-    if (pod === undefined || listOutdated(pod, inherited(), current).length === 0) return
+    if (listOutdated(pod, inherited(), current).length === 0) return
   } catch (error) {
     if (error instanceof UsageError) return
     throw error

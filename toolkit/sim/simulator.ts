@@ -1,6 +1,7 @@
 /** The pod of `eigenx-tee sim`, and the commands that act on the pod and its devnet. @module */
 import { dirname } from 'node:path'
 import { formatEther } from 'viem'
+import { fetchReport } from '../../kms/commands/status-actions.ts'
 import { bytesToHex, equalBytes } from '../../sdk/bytes.ts'
 import { appAddress } from '../../sdk/chain/release.ts'
 import { createClient } from '../../sdk/client/client.ts'
@@ -175,8 +176,14 @@ export async function createSimulator(
     'restart-pod': () => boot(),
     'kill-operator': async (given) => {
       const operator = choose(given, true)
+      const set = await fetchReport(operator.url).catch(() => undefined)
       await operator.crash()
       const left = operators.filter((one) => one.program().isRunning()).length
+      // The simulator cannot tell whether an operator of the user's runs.
+      if (set?.participants && set.participants !== operators.length)
+        return [
+          `Operator ${operator.index + 1} is gone: ${left} of the simulator’s operators run. The set has ${set.participants} members, threshold ${set.threshold}.`,
+        ]
       const meaning =
         left < genesis.threshold
           ? 'New pods get no key; the running pod keeps its key.'

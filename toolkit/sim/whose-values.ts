@@ -51,7 +51,27 @@ export const describeCopy = (pod: PodFacts, appId: string, folder: string): Noti
     ? []
     : [
         warning(
-          `the pod has the release and secrets from ${pod.folder}, which has the same app id as this folder. A copy of a project is the same app, with the same wallet: a second app needs its own "eigenx-tee init".`,
+          `the pod has the release and secrets from ${pod.folder}, which has the same app id as this folder. Both folders are the same app, with the same wallet. That happens to a copy of a project, and to two projects that ran "init" before either deployed.`,
+        ),
+      ]
+
+/** A program that calls the SDK reaches the one pod from any folder, and the SDK prints nothing. */
+export const describeReplaced = (before: PodFacts | undefined, after: PodFacts): Notice[] =>
+  before === undefined || before.isOwn || before.appId.toLowerCase() === after.appId.toLowerCase()
+    ? []
+    : [
+        note(
+          `the simulator has one pod, which no longer runs the app of ${before.folder ?? before.appId}. Until you deploy that app again, the SDK gives its programs the wallet and secrets of app ${after.appId}.`,
+        ),
+      ]
+
+/** After `sim upgrade`. @param project - The working directory, if it has a manifest or `.env`. */
+export const describeOtherFiles = (pod: PodFacts, project: string | undefined): Notice[] =>
+  project === undefined || (pod.folder ?? project) === project
+    ? []
+    : [
+        note(
+          `"sim upgrade" has released the files of ${pod.folder}, with which the simulator started. For another app, use "eigenx-tee deploy" in its folder.`,
         ),
       ]
 

@@ -4,6 +4,8 @@ import { parseEigenxToml } from '../../../helper/config/eigenx-toml.ts'
 import { readSource } from '../../../toolkit/sim/source.ts'
 import {
   describeCopy,
+  describeOtherFiles,
+  describeReplaced,
   describeValues,
   digestVariable,
   listInherited,
@@ -74,6 +76,19 @@ it('a copy of a project learns that both folders are one app', () => {
   expect(describeCopy(POD, APP, '/copy')[0]?.text).toMatch(/from \/worker.*the same app/)
   expect(describeCopy(POD, APP, '/worker')).toEqual([])
   expect(describeCopy(POD, '0x01', '/copy')).toEqual([])
+})
+
+it('deploy says that the earlier app’s programs now get another wallet', () => {
+  const other = { ...POD, appId: '0x01' }
+  expect(describeReplaced(POD, other)[0]?.text).toMatch(/app of \/worker.*SDK.*app 0x01/)
+  expect(describeReplaced(POD, POD)).toEqual([])
+  expect(describeReplaced({ ...POD, isOwn: true }, other)).toEqual([])
+})
+
+it('sim upgrade in another project says whose files it has released', () => {
+  expect(describeOtherFiles(POD, '/api')[0]?.text).toContain('the files of /worker')
+  expect(describeOtherFiles(POD, '/worker')).toEqual([])
+  expect(describeOtherFiles(POD, undefined)).toEqual([])
 })
 
 it('only a shell of the simulator has outdated variables, and the user’s own are not among them', () => {

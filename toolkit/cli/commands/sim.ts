@@ -130,9 +130,11 @@ export function addSimCommands(program: Command, { io, exit }: Context): void {
       // The simulator may have another working directory.
       const argument = name === 'apply' ? resolve(command.args[0] ?? 'release') : command.args[0]
       const state = await runningState()
+      const replacesPod = name === 'upgrade' || name === 'apply'
+      const shell = replacesPod ? await import('../../sim/shell.ts') : undefined
+      const earlierPod = await shell?.readPod(state)
       const status = await commandSimulator(io, state, name, argument)
-      if (status === 0 && (name === 'upgrade' || name === 'apply'))
-        await (await import('../../sim/shell.ts')).noteOutdatedShell(io, state)
+      if (status === 0) await shell?.noteNewPod(io, state, earlierPod)
       exit(status)
     })
   }
