@@ -1,4 +1,6 @@
 /** A finding quotes the command of a probe, but never a credential in it. */
+import { sha256, toHex } from 'viem'
+import { privateKeyToAddress } from 'viem/accounts'
 import { expect, test } from 'vitest'
 import { createPlanPrinter } from '../../../toolkit/cli/deploy-plan.ts'
 import type { Io } from '../../../toolkit/io.ts'
@@ -32,6 +34,12 @@ test.each([
     expect(output).toContain('EXEC_ALLOWED')
     expect(output).not.toContain('horse')
   }
+})
+
+test('no finding prints the private key of an account that the pod names', async () => {
+  const key = sha256(toHex('an example key'))
+  for (const output of await outputsOf('/check', privateKeyToAddress(key), key))
+    expect(output).not.toContain(key.slice(2, 34))
 })
 
 test('a finding quotes a harmless probe', async () => {

@@ -1,14 +1,21 @@
 /** Keeps the credential in a probe's command out of the findings, which reach terminals and CI logs. Pure. @module */
-import type { Finding } from '../../../policy/types.ts'
-import { tryJson } from '../../../sdk/bytes.ts'
-import { findCredential } from '../../secrets/detector.ts'
+import type { Finding, Initdata } from '../../../policy/types.ts'
+import { listPlainValues } from '../folder/plain-values.ts'
 
-const FIRST_COMMAND = /, the first (.*)\.$/s
+const FIRST_COMMAND = /, the first .*\.$/s
 
-/** Also omits a shortened command, because the detector needs the whole text. */
-export function omitProbeCredential(finding: Finding): Finding {
-  if (finding.code !== 'EXEC_ALLOWED') return finding
-  const words = tryJson(FIRST_COMMAND.exec(finding.message)?.[1] ?? '')
-  const isHarmless = Array.isArray(words) && findCredential('', words.join(' ')) === undefined
-  return isHarmless ? finding : { ...finding, message: finding.message.replace(FIRST_COMMAND, '.') }
+const quotesCommand = ({ code }: Finding): boolean => code === 'EXEC_ALLOWED'
+
+/** No finding quotes a command if the plan would hide one of the pod's probes or hooks. */
+export function omitProbeCredentials(
+  findings: readonly Finding[],
+  initdata: Initdata,
+): readonly Finding[] {
+  const hasCredential =
+    findings.some(quotesCommand) &&
+    listPlainValues(initdata).some(({ name, credential }) => credential && name.includes('.exec['))
+  if (!hasCredential) return findings
+  return findings.map((one) =>
+    quotesCommand(one) ? { ...one, message: one.message.replace(FIRST_COMMAND, '.') } : one,
+  )
 }
