@@ -117,6 +117,12 @@ describe('a week with the simulator', { timeout: 2 * PATIENCE_MS }, () => {
     expect(await show()).toMatch(/^got key-of-bot\/typed-by-hand\/\//)
   })
 
+  test('sim upgrade in the other app’s folder names the files that it has released', async () => {
+    const said = await succeed('(cd ~/bot && eigenx-tee sim upgrade)')
+    expect(said).toMatch(/^note: "sim upgrade" has released the files of \S+shop/m)
+    expect(said).not.toContain('--replace-app')
+  })
+
   test('the simulator starts again in each app’s folder, with yesterday’s wallet and secrets', async () => {
     for (const [app, standIn, values] of [
       ['bot', 'BY_HAND', 'key-of-bot/typed-by-hand//'],

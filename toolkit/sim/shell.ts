@@ -47,6 +47,13 @@ export async function warnOfCopy(io: Io, state: string): Promise<void> {
     tellUser(io, notice)
 }
 
+/** After `sim upgrade`, which reads the files with which the simulator started. */
+export async function noteOtherFiles(io: Io, state: string): Promise<void> {
+  const pod = await readPod(state)
+  for (const notice of pod ? describeOtherFiles(pod, await findProject(io)) : [])
+    tellUser(io, notice)
+}
+
 /** `sim run`. @returns The command's exit status, as a shell reports it. @throws UsageError */
 export async function runWithPod(
   io: Io,
@@ -81,10 +88,7 @@ export async function noteNewPod(
   try {
     const pod = await readPod(state)
     if (pod === undefined) return
-    const notices = pod.isOwn
-      ? describeOtherFiles(pod, await findProject(io))
-      : describeReplaced(before, pod)
-    for (const notice of notices) tellUser(io, notice)
+    for (const notice of describeReplaced(before, pod)) tellUser(io, notice)
     const current = await readEnvironment(state, 'environment', '')
     if (listOutdated(pod, inherited(), current).length === 0) return
   } catch (error) {

@@ -4,6 +4,7 @@
  * @module
  */
 import { createHash } from 'node:crypto'
+import { sep } from 'node:path'
 import type { EigenxConfig } from '../../helper/config/eigenx-toml.ts'
 import { shellWord } from '../../sdk/node/shell.ts'
 import { type Notice, note, warning } from '../notices.ts'
@@ -57,7 +58,10 @@ export const describeCopy = (pod: PodFacts, appId: string, folder: string): Noti
 
 /** A program that calls the SDK reaches the one pod from any folder, and the SDK prints nothing. */
 export const describeReplaced = (before: PodFacts | undefined, after: PodFacts): Notice[] =>
-  before === undefined || before.isOwn || before.appId.toLowerCase() === after.appId.toLowerCase()
+  before === undefined ||
+  before.isOwn ||
+  after.isOwn ||
+  before.appId.toLowerCase() === after.appId.toLowerCase()
     ? []
     : [
         note(
@@ -67,7 +71,7 @@ export const describeReplaced = (before: PodFacts | undefined, after: PodFacts):
 
 /** After `sim upgrade`. @param project - The working directory, if it has a manifest or `.env`. */
 export const describeOtherFiles = (pod: PodFacts, project: string | undefined): Notice[] =>
-  project === undefined || (pod.folder ?? project) === project
+  project === undefined || `${pod.folder ?? project}${sep}`.startsWith(project + sep)
     ? []
     : [
         note(

@@ -88,6 +88,7 @@ it('deploy says that the earlier app’s programs now get another wallet', () =>
 it('sim upgrade in another project says whose files it has released', () => {
   expect(describeOtherFiles(POD, '/api')[0]?.text).toContain('the files of /worker')
   expect(describeOtherFiles(POD, '/worker')).toEqual([])
+  expect(describeOtherFiles({ ...POD, folder: '/worker/k8s' }, '/worker')).toEqual([])
   expect(describeOtherFiles(POD, undefined)).toEqual([])
 })
 

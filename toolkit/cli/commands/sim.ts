@@ -134,6 +134,7 @@ export function addSimCommands(program: Command, { io, exit }: Context): void {
       const shell = replacesPod ? await import('../../sim/shell.ts') : undefined
       const earlierPod = await shell?.readPod(state)
       const status = await commandSimulator(io, state, name, argument)
+      if (status === 0 && name === 'upgrade') await shell?.noteOtherFiles(io, state)
       if (status === 0) await shell?.noteNewPod(io, state, earlierPod)
       exit(status)
     })
