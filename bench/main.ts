@@ -131,9 +131,10 @@ for (const [part, measure] of Object.entries(PARTS)) {
     process.stderr.write(`: ${error instanceof Error ? error.message : 'unknown failure'}`)
   }
   process.stderr.write(`, ${Math.round((performance.now() - started) / 1000)} s\n`)
+  // After each part, so that an interrupted run keeps its figures.
+  if (values.json !== undefined) writeFileSync(values.json, `${JSON.stringify(run, null, 2)}\n`)
 }
 print(formatRun(run))
-if (values.json !== undefined) writeFileSync(values.json, `${JSON.stringify(run, null, 2)}\n`)
 if (failed.length > 0) print(`Not measured: ${failed.join(', ')}.`)
 await stopDevnet()
 // Idle connections may linger; the figures are out.
