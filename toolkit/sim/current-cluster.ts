@@ -15,7 +15,7 @@ export async function keepsCurrentCluster(io: Io, state: string): Promise<boolea
   if (kubectl === undefined) return false
   const manifest = (await readIfThere(io, DEFAULT_MANIFEST, MANIFEST)) ?? ''
   const name =
-    /^[^#\n]*runtimeClassName["': ]+([\w.-]+)/m.exec(manifest)?.[1] ??
+    /runtimeClassName["': ]+([\w.-]+)/.exec(manifest.replaceAll(/#.*/g, ''))?.[1] ??
     (await readSettings(io, settingsPath())).prepare.runtime_class ??
     SIMULATED_CLASS
   const { isOk, err } = await kubectl.run(['get', `runtimeclass/${name}`, '-o', 'name'])

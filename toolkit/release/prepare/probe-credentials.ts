@@ -2,7 +2,7 @@
 import type { Finding, Initdata } from '../../../policy/types.ts'
 import { listPlainValues } from '../folder/plain-values.ts'
 
-const FIRST_COMMAND = /, the first .*\.$/s
+const BEFORE_COMMAND = ', the first '
 
 const quotesCommand = ({ code }: Finding): boolean => code === 'EXEC_ALLOWED'
 
@@ -16,6 +16,6 @@ export function omitProbeCredentials(
     listPlainValues(initdata).some(({ name, credential }) => credential && name.includes('.exec['))
   if (!hasCredential) return findings
   return findings.map((one) =>
-    quotesCommand(one) ? { ...one, message: one.message.replace(FIRST_COMMAND, '.') } : one,
+    quotesCommand(one) ? { ...one, message: `${one.message.split(BEFORE_COMMAND)[0]}.` } : one,
   )
 }
