@@ -1,5 +1,5 @@
-/** The pages with figures of `bench/results.json`. Without that file, the pages keep their figures. @module */
-import { existsSync, readFileSync } from 'node:fs'
+/** The pages with figures of `bench/results.json`. @module */
+import { readFileSync } from 'node:fs'
 import { formatFigures, formatHeadlines, replaceFigures } from '../../../bench/page.ts'
 import type { Run } from '../../../bench/table.ts'
 
@@ -7,7 +7,6 @@ const RESULTS = 'bench/results.json'
 
 /** @returns The function that writes each page, by the page's path. */
 export function listFigurePages(root: URL): Record<string, () => string> {
-  if (!existsSync(new URL(RESULTS, root))) return {}
   const read = (path: string): string => readFileSync(new URL(path, root), 'utf8')
   const run: Run = JSON.parse(read(RESULTS))
   const formats = { 'docs/reference/performance.md': formatFigures, 'README.md': formatHeadlines }
