@@ -52,7 +52,7 @@ const PAGES: Readonly<Record<string, SampleRun & { expected: unknown }>> = {
     result: '[findings.length > 0, mnemonic]',
     expected: [true, MNEMONIC],
   },
-  'docs/how-to/verify-an-app.md': {
+  'docs/how-to/make-an-app-verifiable.md': {
     result: "await (await serve(new Request('https://app.example.com/'))).text()",
     expected: 'hello',
   },
