@@ -137,10 +137,8 @@ export const FINDING_TEXTS = {
     (names: string) =>
       `These variables can change what runs, and the release does not list them: ${names}.`,
   ),
-  EXEC_ALLOWED: refuse(
-    (count: number, first: string) =>
-      `The host may run ${count} command(s) in the container, the first ${first}.`,
-  ),
+  // A probe's command may hold a credential, and findings reach logs.
+  EXEC_ALLOWED: refuse((count: number) => `The host may run ${count} command(s) in the container.`),
   'EXEC_ALLOWED:request': refuse(
     (first: string) => `The host may run commands in the containers, the first ${first}.`,
   ),

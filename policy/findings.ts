@@ -107,6 +107,6 @@ function shorten(text: string): string {
  * JSON.stringify escapes C0 controls. This also handles C1, zero-width and bidirectional
  * characters.
  */
-function clean(text: string): string {
+export function clean(text: string): string {
   return text.replace(/[\u007f-\u009f\u200b-\u200f\u2028-\u202e\u2066-\u2069\ufeff]/g, '\ufffd')
 }

@@ -183,8 +183,7 @@ function readExec(value: JsonValue | undefined, path: string, findings: FindingS
   const commands = readList(value, path, findings).map((command, index) =>
     quoteList(readStrings(command, `${path}[${index}]`, findings)),
   )
-  const [first] = commands
-  if (first !== undefined) findings.push(finding('EXEC_ALLOWED', path, commands.length, first))
+  if (commands.length > 0) findings.push(finding('EXEC_ALLOWED', path, commands.length))
   return commands
 }
 

@@ -154,8 +154,7 @@ function readExec(
   const commands = readList(value ?? [], at, findings).map((item) =>
     typeof item === 'string' ? item : readStrings(item, at, findings).join(' '),
   )
-  if (commands.length > 0)
-    findings.push(finding('EXEC_ALLOWED', at, commands.length, quote(commands[0] ?? '')))
+  if (commands.length > 0) findings.push(finding('EXEC_ALLOWED', at, commands.length))
   return commands
 }
 

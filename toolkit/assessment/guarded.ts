@@ -76,10 +76,22 @@ export function applyGuard(
   })
 }
 
+/** A container's commands without the guard's program, and its sealed variables with their secrets' names. */
+export function withoutGuard(
+  { args, exec, env }: Pick<Container, 'args' | 'exec' | 'env'>,
+  { variables }: GuardedContainer,
+): Pick<Container, 'args' | 'exec' | 'env'> {
+  const secrets = new Map(variables.map(({ name, secret }) => [`${name}=`, secret]))
+  return {
+    args: args.slice(1),
+    exec: exec.map((command) => command.slice(1)),
+    env: env.map((one) => (secrets.has(one) ? `${one}sealed.${secrets.get(one)}` : one)),
+  }
+}
+
 function unmark(container: Container, entry: GuardedContainer, show: Show): Container {
   const { variables, mounts } = entry
   const filledFiles = new Set(listFilledFiles(entry).map(({ file }) => file))
-  const secrets = new Map(variables.map(({ name, secret }) => [`${name}=`, secret]))
   const pinned = new Set(mounts.map(({ destination }) => destination))
   const sidecar = findSidecar(container, entry)
   const known = sidecar?.version ? sidecar.file : undefined
@@ -88,9 +100,7 @@ function unmark(container: Container, entry: GuardedContainer, show: Show): Cont
   const wallets = variables.filter(({ secret }) => isMnemonicName(secret))
   return {
     ...container,
-    args: container.args.slice(1),
-    exec: container.exec.map((command) => command.slice(1)),
-    env: container.env.map((one) => (secrets.has(one) ? `${one}sealed.${secrets.get(one)}` : one)),
+    ...withoutGuard(container, entry),
     mounts: container.mounts.filter(
       ({ destination, kind }) => !(pinned.has(destination) && kind.startsWith('file')),
     ),

@@ -74,6 +74,7 @@ it('a verdict prints its reasons first, then each container', () => {
     '      command ["/app"]',
     '      env     1 variable(s)',
     '      exec    1 command(s)',
+    '              sh',
     '  container c[2]',
     '      image   not named',
     '      command []',

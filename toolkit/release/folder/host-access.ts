@@ -63,7 +63,7 @@ export function listHostAccess({ findings, analysis }: PolicyVerdict): HostAcces
   const logs = analysis?.logsReadable
     ? [accessOf('LOGS_READABLE', '', LOGS_ID_TEXT, KINDS.get('LOGS_READABLE'))]
     : []
-  // The finding names only the first command.
+  // The finding only counts the commands.
   const commands = (analysis?.containers ?? []).flatMap(({ path, execCommands }) =>
     execCommands.map((one) =>
       accessOf('EXEC_ALLOWED', path, execIdText(one), `The host may run ${one} at any time.`),

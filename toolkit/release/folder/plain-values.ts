@@ -1,10 +1,12 @@
 /** The commands, variables and files that a release's initdata states, and that disclosure publishes. Pure. @module */
 import { createHash } from 'node:crypto'
+import * as z from 'zod'
 import { makeFinding } from '../../../policy/findings.ts'
 import { pathInContainer, readGuardTable } from '../../../policy/guard-table.ts'
+import { readPolicyData } from '../../../policy/read/policy-data.ts'
 import type { Finding, Initdata } from '../../../policy/types.ts'
+import { withoutGuard } from '../../assessment/guarded.ts'
 import { parseVariable } from '../../assessment/variables.ts'
-import { toWorkload } from '../../assessment/workload.ts'
 import type { SettingPath } from '../../chain/changes.ts'
 import type { FileContents } from '../../chain/disclosed-files.ts'
 import { findCredential } from '../../secrets/detector.ts'
@@ -25,10 +27,32 @@ export type PlainValue = {
   isSealed?: boolean
   /** Present if it looks like a credential, which no command prints: the confirmation that discloses it. */
   credential?: (typeof CREDENTIAL_ROWS)[number] | undefined
+  /** The value contains another variable’s credential. No command prints it, and only that variable needs a confirmation. */
+  isCopy?: boolean
 }
+
+export const isHidden = ({ credential, isCopy }: PlainValue): boolean =>
+  credential !== undefined || isCopy === true
 
 /** A value with the text that becomes public. */
 export type PlainText = PlainValue & { text: string; variable?: string }
+
+const strings = z.array(z.string())
+/** No other field counts: a pod that `inspect` cannot assess still makes these texts public. */
+const PodTexts = z.object({
+  containers: z.array(
+    z.object({
+      name: z.string(),
+      args: strings,
+      exec: z.array(strings).default([]),
+      env: strings,
+      overridden_env: strings.default([]),
+    }),
+  ),
+})
+
+/** A shorter value can stand in another text by chance. */
+const MIN_COPIED_LENGTH = 8
 
 /** What 0.6.0 detected. */
 const EARLIER_NAME =
@@ -83,35 +107,37 @@ const describeFile = (
 /** The settings of the images are among them, because the agent policy repeats those. */
 export function listContainerTexts(initdata: Initdata, files: FileContents): PlainText[] {
   const table = readGuardTable(initdata.data)
-  return toWorkload(initdata).containers.flatMap(
-    ({ name, args, exec, env, overridden_env = [] }) => [
-      describeCommand(name, args, ['containers', name, 'args']),
-      ...exec.map((words, index) =>
-        describeCommand(`${name}.exec[${index}]`, words, ['containers', name, 'exec', `${index}`]),
-      ),
-      ...env.map((item) => describeVariable(name, 'env', item)),
-      // The runtime sends the image's value too, so the policy lists it.
-      ...overridden_env.map((item) => describeVariable(name, 'overridden_env', item)),
-      ...(table?.get(name)?.mounts ?? []).flatMap((mount) =>
-        mount.files.map((file): PlainText => {
-          const path = `${name}:${pathInContainer(mount, file)}`
-          const at = ['containers', name, 'mounts', mount.destination, 'files', file.path]
-          return 'secret' in file
-            ? {
-                subject: 'file',
-                name: path,
-                value: `sealed.${file.secret}`,
-                settings: [[...at, 'secret']],
-                isSealed: true,
-                text: '',
-              }
-            : describeFile(path, file.sha256, files.get(file.sha256)?.toString('latin1') ?? '', [
-                [...at, 'sha256'],
-              ])
-        }),
-      ),
-    ],
-  )
+  const containers = (readPolicyData(initdata.data, PodTexts)?.containers ?? []).map((one) => {
+    const entry = table?.get(one.name)
+    return entry ? { ...one, ...withoutGuard(one, entry) } : one
+  })
+  return containers.flatMap(({ name, args, exec, env, overridden_env }) => [
+    describeCommand(name, args, ['containers', name, 'args']),
+    ...exec.map((words, index) =>
+      describeCommand(`${name}.exec[${index}]`, words, ['containers', name, 'exec', `${index}`]),
+    ),
+    ...env.map((item) => describeVariable(name, 'env', item)),
+    // The runtime sends the image's value too, so the policy lists it.
+    ...overridden_env.map((item) => describeVariable(name, 'overridden_env', item)),
+    ...(table?.get(name)?.mounts ?? []).flatMap((mount) =>
+      mount.files.map((file): PlainText => {
+        const path = `${name}:${pathInContainer(mount, file)}`
+        const at = ['containers', name, 'mounts', mount.destination, 'files', file.path]
+        return 'secret' in file
+          ? {
+              subject: 'file',
+              name: path,
+              value: `sealed.${file.secret}`,
+              settings: [[...at, 'secret']],
+              isSealed: true,
+              text: '',
+            }
+          : describeFile(path, file.sha256, files.get(file.sha256)?.toString('latin1') ?? '', [
+              [...at, 'sha256'],
+            ])
+      }),
+    ),
+  ])
 }
 
 /**
@@ -135,7 +161,24 @@ export function listPlainValues(initdata: Initdata, files: FileContents = new Ma
           withoutMnemonicLine(text),
         ),
   )
-  return [...texts.map(judge), ...ofGuest.map(judge).filter(({ credential }) => credential)]
+  return [
+    ...markCopies(texts.map(judge)),
+    ...ofGuest.map(judge).filter(({ credential }) => credential),
+  ]
+}
+
+/** Kubernetes expands `$(PASSWORD)` in commands and variables, so the policy can have a credential twice. */
+function markCopies(values: readonly PlainValue[]): PlainValue[] {
+  const sources = values.filter(
+    ({ subject, value, credential }) =>
+      subject === 'variable' && credential && value.length >= MIN_COPIED_LENGTH,
+  )
+  return values.map((one) => {
+    if (one.credential || one.isSealed || one.subject === 'file') return one
+    const spell = (text: string): string =>
+      one.subject === 'command' ? JSON.stringify(text).slice(1, -1) : text
+    return { ...one, isCopy: sources.some(({ value }) => one.value.includes(spell(value))) }
+  })
 }
 
 /** For a release that will be disclosed. */

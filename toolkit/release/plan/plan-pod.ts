@@ -18,7 +18,7 @@ import { pinItems } from '../../chain/pins.ts'
 import { DISCLOSED_FILES, DISCLOSURE, declaredEnv } from '../../chain/release-info.ts'
 import { findCredential } from '../../secrets/detector.ts'
 import type { Settings } from '../folder/base.ts'
-import { listPlainValues, type PlainValue } from '../folder/plain-values.ts'
+import { isHidden, listPlainValues, type PlainValue } from '../folder/plain-values.ts'
 import { describeDifferences } from './other-settings.ts'
 import type { Plan } from './plan.ts'
 import { compareSidecars, warnOfPlainPorts } from './plan-https.ts'
@@ -71,8 +71,9 @@ export function explainPod(
   const [wasPublic, isPublic] = [current, content].map(
     (one) => one?.publicEnv[DISCLOSURE] !== undefined,
   )
-  const files = parseDisclosedFiles(content.publicEnv[DISCLOSED_FILES] ?? '')
-  const [old, next] = [before ? listPlainValues(before) : [], listPlainValues(after, files)]
+  const listValues = (initdata: Initdata, release?: ReleaseContent): PlainValue[] =>
+    listPlainValues(initdata, parseDisclosedFiles(release?.publicEnv[DISCLOSED_FILES] ?? ''))
+  const [old, next] = [before ? listValues(before, current) : [], listValues(after, content)]
   const values =
     before !== undefined || isPublic
       ? compareValues(old, next, {
@@ -99,7 +100,7 @@ function hideHostCommands(
   { data }: Initdata,
   values: readonly PlainValue[],
 ): Change[] {
-  const hidden = new Set(values.flatMap(({ name, credential }) => (credential ? name : [])))
+  const hidden = new Set(values.filter(isHidden).map(({ name }) => name))
   const commands = (readPodPolicy(data)?.containers ?? []).flatMap(({ name, exec }) =>
     exec.filter((_, index) => hidden.has(`${name}.exec[${index}]`)).map(quoteList),
   )
@@ -183,7 +184,7 @@ function compareValues(
 }
 
 /** A long value stays whole, because its end may be what has changed. */
-const show = ({ value, credential }: PlainValue): string => (credential ? HIDDEN : value || '""')
+const show = (one: PlainValue): string => (isHidden(one) ? HIDDEN : one.value || '""')
 
 function describeIncomparable(values: readonly PlainValue[]): Change[] {
   const names = values
