@@ -9,11 +9,19 @@ import { explainPod } from '../../../toolkit/release/plan/plan-pod.ts'
 import { describePlan } from '../../../toolkit/release/publish/outcome-text.ts'
 import { checkout, readerOf } from './kit.ts'
 
-type Pod = { container?: object; spec?: object; objects?: object[]; flags?: string }
+type Pod = {
+  container?: object
+  spec?: object
+  objects?: object[]
+  flags?: string
+  settings?: string
+  isPrivate?: boolean
+}
 
 const IMAGE = `registry.example.com/app@sha256:${'0'.repeat(64)}`
 const PASSWORD = 'horse7battery'
 const KEY = sha256(toHex('an example key'))
+const ACCOUNT = privateKeyToAddress(KEY)
 const FLAG = '--allow-plain-credentials'
 
 const probe = (...command: string[]) => ({ livenessProbe: { exec: { command } } })
@@ -30,12 +38,19 @@ const withAccount = (container: object = {}): Pod => ({
       apiVersion: 'v1',
       kind: 'ConfigMap',
       metadata: { name: 'c' },
-      data: { conf: `account = ${privateKeyToAddress(KEY)}\n` },
+      data: { conf: `account = ${ACCOUNT}\n` },
     },
   ],
 })
 
-async function prepare({ container, spec, objects = [], flags = '' }: Pod) {
+async function prepare({
+  container,
+  spec,
+  objects = [],
+  flags = '',
+  settings = '',
+  isPrivate,
+}: Pod) {
   const containers = [{ name: 'app', image: IMAGE, command: ['/app'], ...container }]
   const pod = {
     apiVersion: 'v1',
@@ -45,20 +60,24 @@ async function prepare({ container, spec, objects = [], flags = '' }: Pod) {
   }
   const app = checkout({
     'pod.yaml': [pod, ...objects].map((one) => JSON.stringify(one)).join('\n---\n'),
-    'eigenx.release.toml': 'disclose = true',
+    'eigenx.release.toml': `disclose = ${!isPrivate}\n${settings}`,
   })
   const { text, said } = await app.prepare(`--allow-exec-probes ${flags}`)
   const folder = await readReleaseFolder(readerOf(app.files), 'release')
   return { folder, findings: `${text}\n${said}` }
 }
 
-/** @returns The findings of the new pod, and the plan of a disclosed upgrade to that pod. */
+/** @returns The findings of the new pod, and the plan of an upgrade to that pod. */
 async function upgrade(from: Pod, to: Pod) {
   const [{ folder: old }, { folder, findings }] = [await prepare(from), await prepare(to)]
-  const head = withDisclosure(planUpgrade(undefined, old).content, old)
+  const first = planUpgrade(undefined, old).content
+  const head = from.isPrivate ? first : withDisclosure(first, old)
   const plan = planUpgrade(head, folder)
-  const disclosed = { ...plan, content: withDisclosure(plan.content, folder) }
-  return { findings, plan: describePlan(explainPod(disclosed, head, [folder, old]).changes) }
+  const content = to.isPrivate ? plan.content : withDisclosure(plan.content, folder)
+  return {
+    findings,
+    plan: describePlan(explainPod({ ...plan, content }, head, [folder, old]).changes),
+  }
 }
 
 test.each<[string, Pod]>([
@@ -86,13 +105,61 @@ test('a further copy of a public password needs no confirmation', async () => {
   const env = [variable('REDIS_PASSWORD', PASSWORD)]
   const next = { env, ...probe('redis-cli', '-a', '$(REDIS_PASSWORD)', 'ping') }
   const { plan } = await upgrade({ container: { env } }, { container: next })
-  expect(plan).toMatch(/app\.exec\[0\] +\[looks like a credential\]/)
+  expect(plan).toContain('["redis-cli","-a","[looks like a credential]","ping"]  (public)')
   expect(plan).not.toContain(FLAG)
+})
+
+test.each(['hunter2', 'horse"7\\battery', 'like'])(
+  'a copy of the password %s is hidden',
+  async (text) => {
+    const env = [variable('DB_PASSWORD', text), variable('OTHER_PASSWORD', 'credential')]
+    const { plan } = await upgrade(
+      {},
+      { container: { env, ...probe('mysql', '-p$(DB_PASSWORD)') } },
+    )
+    expect(plan).toContain('The host may run ["mysql","-p[looks like a credential]"] at any time.')
+  },
+)
+
+test('a password that is a common word hides no other change', async () => {
+  const postgres = (count: number): Pod => ({
+    container: {
+      command: ['postgres', '-c', `max_connections=${count}`],
+      env: [variable('POSTGRES_PASSWORD', 'postgres'), variable('PGDATA', `/postgresql/${count}`)],
+    },
+  })
+  const { plan } = await upgrade(postgres(10), postgres(20))
+  expect(plan).toContain('/postgresql/10 -> /postgresql/20')
+  expect(plan).toMatch(/max_connections=10.* -> .*max_connections=20/)
+})
+
+test.each<[string, Pod]>([
+  ['both in [public_env]', { settings: `[public_env]\nA = "${ACCOUNT}"\nB = "${KEY}"` }],
+  [
+    'the address in [public_env]',
+    { settings: `[public_env]\nA = "${ACCOUNT}"`, container: { env: [variable('B', KEY)] } },
+  ],
+  [
+    'the key in [public_env]',
+    { settings: `[public_env]\nB = "${KEY}"`, container: { env: [variable('A', ACCOUNT)] } },
+  ],
+])('a key is known by its address, with %s', async (_, pod) => {
+  const { findings, plan } = await upgrade({}, pod)
+  expect(plan).toContain(FLAG)
+  expect(findings.includes('PLAIN_CREDENTIAL')).toBe(
+    JSON.stringify(pod.container ?? '').includes(KEY),
+  )
+  expect(plan).not.toContain(KEY.slice(2, 34))
 })
 
 test.each([
   ['enters', withAccount(), withAccount(probe('/check', KEY))],
   ['leaves', withAccount(probe('/check', KEY)), withAccount(probe('/check'))],
+  [
+    'enters, undisclosed,',
+    { ...withAccount(), isPrivate: true },
+    { ...withAccount(probe('/check', KEY)), isPrivate: true },
+  ],
 ])('the key of a pinned file’s account is hidden when it %s a probe', async (_, from, to) => {
   const { findings, plan } = await upgrade(from, to)
   expect(plan).toContain('[looks like a credential]')

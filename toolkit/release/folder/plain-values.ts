@@ -27,12 +27,12 @@ export type PlainValue = {
   isSealed?: boolean
   /** Present if it looks like a credential, which no command prints: the confirmation that discloses it. */
   credential?: (typeof CREDENTIAL_ROWS)[number] | undefined
-  /** The value contains another variable’s credential. No command prints it, and only that variable needs a confirmation. */
-  isCopy?: boolean
 }
 
-export const isHidden = ({ credential, isCopy }: PlainValue): boolean =>
-  credential !== undefined || isCopy === true
+/** A value with what a plan may print of it. */
+export type ShownValue = PlainValue & { shown: string }
+
+export const HIDDEN = '[looks like a credential]'
 
 /** A value with the text that becomes public. */
 export type PlainText = PlainValue & { text: string; variable?: string }
@@ -51,8 +51,8 @@ const PodTexts = z.object({
   ),
 })
 
-/** A shorter value can stand in another text by chance. */
-const MIN_COPIED_LENGTH = 8
+/** Stands for a hidden copy while further secrets are replaced. No command or variable has this character. */
+const MARK = '\0'
 
 /** What 0.6.0 detected. */
 const EARLIER_NAME =
@@ -140,13 +140,20 @@ export function listContainerTexts(initdata: Initdata, files: FileContents): Pla
   ])
 }
 
+/** The addresses in these texts. The detector knows a bare private key only by its address. */
+export const listAccounts = (texts: readonly string[]): string[] =>
+  texts.flatMap((text) => text.match(/\b0x[0-9a-f]{40}\b/gi) ?? [])
+
 /**
  * Also lists a file of the guest, such as cdh.toml, if that file holds a credential.
  * @param files - The contents of the pinned files, as far as they are known.
+ * @param accounts - The addresses that the release names anywhere.
  */
-export function listPlainValues(initdata: Initdata, files: FileContents = new Map()): PlainValue[] {
-  const texts = listContainerTexts(initdata, files)
-  const accounts = texts.flatMap(({ text }) => text.match(/\b0x[0-9a-f]{40}\b/gi) ?? [])
+export function listPlainValues(
+  initdata: Initdata,
+  files: FileContents,
+  accounts: readonly string[],
+): ShownValue[] {
   const judge = (one: PlainText): PlainValue => {
     const { text, variable = '', ...value } = one
     const found = value.isSealed ? undefined : findCredential(variable, text, accounts)
@@ -161,31 +168,49 @@ export function listPlainValues(initdata: Initdata, files: FileContents = new Ma
           withoutMnemonicLine(text),
         ),
   )
-  return [
-    ...markCopies(texts.map(judge)),
+  return hideCredentials([
+    ...listContainerTexts(initdata, files).map(judge),
     ...ofGuest.map(judge).filter(({ credential }) => credential),
-  ]
+  ])
 }
 
-/** Kubernetes expands `$(PASSWORD)` in commands and variables, so the policy can have a credential twice. */
-function markCopies(values: readonly PlainValue[]): PlainValue[] {
-  const sources = values.filter(
-    ({ subject, value, credential }) =>
-      subject === 'variable' && credential && value.length >= MIN_COPIED_LENGTH,
-  )
+/**
+ * Kubernetes expands `$(PASSWORD)`, so another value can hold a copy of a variable's credential. Only the
+ * copy is hidden, unless a letter or digit follows: the password `postgres` leaves `/var/lib/postgresql` readable.
+ */
+function hideCredentials(values: readonly PlainValue[]): ShownValue[] {
+  const secrets = values
+    .flatMap(({ subject, value, credential }) =>
+      subject === 'variable' && credential ? value : [],
+    )
+    .toSorted((a, b) => b.length - a.length)
+  const hide = (text: string, secret: string): string =>
+    text.replaceAll(secret, (copy, at: number) =>
+      /[a-z\d]/i.test(text[at + copy.length] ?? '') ? copy : MARK,
+    )
   return values.map((one) => {
-    if (one.credential || one.isSealed || one.subject === 'file') return one
-    const spell = (text: string): string =>
-      one.subject === 'command' ? JSON.stringify(text).slice(1, -1) : text
-    return { ...one, isCopy: sources.some(({ value }) => one.value.includes(spell(value))) }
+    if (one.credential) return { ...one, shown: HIDDEN }
+    if (one.isSealed || one.subject === 'file') return { ...one, shown: one.value }
+    const copies =
+      one.subject === 'command' ? secrets.map((text) => JSON.stringify(text).slice(1, -1)) : secrets
+    return { ...one, shown: copies.reduce(hide, one.value).replaceAll(MARK, HIDDEN) }
   })
 }
 
 /** For a release that will be disclosed. */
-export function checkPlainSecrets(initdata: Initdata, files?: FileContents): Finding[] {
+export function checkPlainSecrets(
+  initdata: Initdata,
+  files: FileContents = new Map(),
+  publicEnv: Readonly<Record<string, string>> = {},
+): Finding[] {
+  const accounts = listAccounts([
+    ...Object.values(publicEnv),
+    ...Object.values(initdata.data),
+    ...[...files.values()].map(String),
+  ])
   const message =
     'This looks like a credential, and disclosure makes it public for ever. Remove it from the manifest or the image, and use a variable with the value sealed.NAME.'
-  return listPlainValues(initdata, files)
+  return listPlainValues(initdata, files, accounts)
     .filter(({ credential }) => credential)
     .map(({ subject, name }) =>
       makeFinding(

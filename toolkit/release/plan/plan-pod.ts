@@ -13,12 +13,18 @@ import { unlessRefused } from '../../../sdk/errors.ts'
 import { toWorkload } from '../../assessment/workload.ts'
 import type { Change } from '../../chain/changes.ts'
 import { needs } from '../../chain/confirmations.ts'
-import { parseDisclosedFiles } from '../../chain/disclosed-files.ts'
+import { type FileContents, parseDisclosedFiles } from '../../chain/disclosed-files.ts'
 import { pinItems } from '../../chain/pins.ts'
 import { DISCLOSED_FILES, DISCLOSURE, declaredEnv } from '../../chain/release-info.ts'
 import { findCredential } from '../../secrets/detector.ts'
 import type { Settings } from '../folder/base.ts'
-import { isHidden, listPlainValues, type PlainValue } from '../folder/plain-values.ts'
+import {
+  HIDDEN,
+  listAccounts,
+  listPlainValues,
+  type PlainValue,
+  type ShownValue,
+} from '../folder/plain-values.ts'
 import { describeDifferences } from './other-settings.ts'
 import type { Plan } from './plan.ts'
 import { compareSidecars, warnOfPlainPorts } from './plan-https.ts'
@@ -26,12 +32,12 @@ import { listShownImages } from './plan-images.ts'
 import { listDifferences } from './pod-settings.ts'
 
 export const PUBLIC_MARK = '  (public)'
-const HIDDEN = '[looks like a credential]'
 
 /** A release folder on this machine, which may describe a release that is not disclosed. */
 export type KnownPod = {
   initdata?: Initdata | undefined
   tags?: Readonly<Record<string, string>> | undefined
+  podYaml?: string | undefined
 }
 
 /** @param current - The release that the plan replaces, whose record has the settings `recorded`. */
@@ -52,12 +58,20 @@ export function explainPod(
       .map((image) => [repositoryOf(image), image.split('@')[1]]),
     ...[content, current].map((one) => [one?.registry, one?.imageDigest]),
   ]
+  const [oldFiles, files] = [filesOf(current), filesOf(content)]
+  const accounts = listAccounts([
+    ...[current, content].flatMap((one) => (one ? Object.values(declaredEnv(one)) : [])),
+    ...[before, after].flatMap((one) => Object.values(one?.data ?? {})),
+    ...[...oldFiles.values(), ...files.values()].map(String),
+    // The pinned files of an undisclosed release are only in its manifest.
+    ...known.flatMap(({ podYaml }) => podYaml ?? []),
+  ])
   const isGuarded = after !== undefined && readGuardTable(after.data) !== undefined
   const named = changes.map((change): Change => {
     const { detail, ...rest } = change
-    const credential = findPublicCredential(change, content)
+    const credential = findPublicCredential(change, content, accounts)
     if (credential) return { ...rest, detail: `${HIDDEN}${PUBLIC_MARK}`, ...needs(credential) }
-    if (current && findPublicCredential(change, current)) {
+    if (current && findPublicCredential(change, current, accounts)) {
       const value = content.publicEnv[change.name ?? '']
       return { ...rest, detail: value === undefined ? HIDDEN : `${HIDDEN} -> ${value}` }
     }
@@ -71,9 +85,8 @@ export function explainPod(
   const [wasPublic, isPublic] = [current, content].map(
     (one) => one?.publicEnv[DISCLOSURE] !== undefined,
   )
-  const listValues = (initdata: Initdata, release?: ReleaseContent): PlainValue[] =>
-    listPlainValues(initdata, parseDisclosedFiles(release?.publicEnv[DISCLOSED_FILES] ?? ''))
-  const [old, next] = [before ? listValues(before, current) : [], listValues(after, content)]
+  const old = before ? listPlainValues(before, oldFiles, accounts) : []
+  const next = listPlainValues(after, files, accounts)
   const values =
     before !== undefined || isPublic
       ? compareValues(old, next, {
@@ -94,18 +107,26 @@ export function explainPod(
   return { content, changes: withOtherSettings(lines, before, after) }
 }
 
+const filesOf = (release: ReleaseContent | undefined): FileContents =>
+  parseDisclosedFiles(release?.publicEnv[DISCLOSED_FILES] ?? '') ?? new Map()
+
 /** A `host` line quotes the command of a probe or hook, which may hold a credential. */
 function hideHostCommands(
   lines: readonly Change[],
   { data }: Initdata,
-  values: readonly PlainValue[],
+  values: readonly ShownValue[],
 ): Change[] {
-  const hidden = new Set(values.filter(isHidden).map(({ name }) => name))
+  const hidden = new Map(
+    values.filter((one) => one.shown !== one.value).map((one) => [one.name, one.shown]),
+  )
   const commands = (readPodPolicy(data)?.containers ?? []).flatMap(({ name, exec }) =>
-    exec.filter((_, index) => hidden.has(`${name}.exec[${index}]`)).map(quoteList),
+    exec.flatMap((words, index) => {
+      const shown = hidden.get(`${name}.exec[${index}]`)
+      return shown === undefined ? [] : { quoted: quoteList(words), shown }
+    }),
   )
   const hide = (text: string): string =>
-    commands.reduce((rest, command) => rest.replaceAll(command, HIDDEN), text)
+    commands.reduce((rest, { quoted, shown }) => rest.replaceAll(quoted, () => shown), text)
   return lines.map((one) =>
     one.subject === 'host' && one.detail ? { ...one, detail: hide(one.detail) } : one,
   )
@@ -130,12 +151,13 @@ function withOtherSettings(lines: readonly Change[], before: Initdata, after: In
 function findPublicCredential(
   { subject, name = '' }: Change,
   content: ReleaseContent,
+  accounts: readonly string[],
 ): PlainValue['credential'] {
   // What publishing adds is compressed, so parts of it look like keys by chance.
   const publicEnv = declaredEnv(content)
   const isOwn =
     subject === 'variable' && Object.hasOwn(publicEnv, name) && !name.startsWith('EIGENX_TEE_')
-  return isOwn ? findCredential(name, publicEnv[name] ?? '') : undefined
+  return isOwn ? findCredential(name, publicEnv[name] ?? '', accounts) : undefined
 }
 
 function findInitdata(
@@ -151,8 +173,8 @@ function findInitdata(
 }
 
 function compareValues(
-  before: readonly PlainValue[],
-  after: readonly PlainValue[],
+  before: readonly ShownValue[],
+  after: readonly ShownValue[],
   { isPublic, becomesPublic }: Record<'isPublic' | 'becomesPublic', boolean | undefined>,
 ): Change[] {
   const earlier = new Map(before.map((one) => [one.name, one]))
@@ -184,7 +206,7 @@ function compareValues(
 }
 
 /** A long value stays whole, because its end may be what has changed. */
-const show = (one: PlainValue): string => (isHidden(one) ? HIDDEN : one.value || '""')
+const show = ({ shown }: ShownValue): string => shown || '""'
 
 function describeIncomparable(values: readonly PlainValue[]): Change[] {
   const names = values
