@@ -3,7 +3,7 @@
 import type { Command } from '@commander-js/extra-typings'
 import { help, JSON_OPTION } from '../../../sdk/node/commands.ts'
 import { addressArgument } from './address.ts'
-import { type Context, collect, delayArgument, VERBOSE_OPTION } from './context.ts'
+import { type Context, collect, delayArgument } from './context.ts'
 import { addCloudRoots } from './roots.ts'
 
 export function addInspectCommand(program: Command, { io, exit }: Context): void {
@@ -46,7 +46,7 @@ export function addInspectCommand(program: Command, { io, exit }: Context): void
     .option('--tdx-roots <file>', 'trust these roots INSTEAD of Intel’s: for devnets only')
     .option('--html <file>', 'also write the report as a self-contained page')
     .option(...JSON_OPTION)
-    .option(...VERBOSE_OPTION)
+    .option('--verbose', 'also print the accepted settings, the releases and the operators')
     .addHelpText(
       'after',
       help(

@@ -75,7 +75,7 @@ export const POLICY_CODES: Entries = {
     'Remove the variable, list it in the ContainerPolicy, or pin the initdata.',
   ],
   EXEC_ALLOWED: [
-    'The host may run these commands in the container, at any time and any number of times.',
+    'The host may run the commands that `policy explain` lists, at any time and any number of times.',
     'Use HTTP or TCP probes, or [check that each command is harmless](manifests-and-agent-policy.md#exec-probes-and-hooks).',
   ],
   GUARDED_START: [
