@@ -109,7 +109,7 @@ test('a further copy of a public password needs no confirmation', async () => {
   expect(plan).not.toContain(FLAG)
 })
 
-test.each(['hunter2', 'horse"7\\battery', 'like'])(
+test.each(['hunter2', 'horse"7\\battery', 'like', 'a(b+c*d9'])(
   'a copy of the password %s is hidden',
   async (text) => {
     const env = [variable('DB_PASSWORD', text), variable('OTHER_PASSWORD', 'credential')]
@@ -120,6 +120,12 @@ test.each(['hunter2', 'horse"7\\battery', 'like'])(
     expect(plan).toContain('The host may run ["mysql","-p[looks like a credential]"] at any time.')
   },
 )
+
+test('a copy that overlaps an earlier match is hidden', async () => {
+  const env = [variable('DB_PASSWORD', 'testtest'), variable('LOGIN', 'test$(DB_PASSWORD)')]
+  const { plan } = await upgrade({}, { container: { env } })
+  expect(plan).toContain('app.env.LOGIN  test[looks like a credential]')
+})
 
 test('a password that is a common word hides no other change', async () => {
   const postgres = (count: number): Pod => ({
@@ -134,6 +140,10 @@ test('a password that is a common word hides no other change', async () => {
 })
 
 test.each<[string, Pod]>([
+  [
+    'the address on a second line',
+    { container: { env: [variable('A', `x\n${ACCOUNT}`), variable('B', KEY)] } },
+  ],
   ['both in [public_env]', { settings: `[public_env]\nA = "${ACCOUNT}"\nB = "${KEY}"` }],
   [
     'the address in [public_env]',

@@ -140,9 +140,9 @@ export function listContainerTexts(initdata: Initdata, files: FileContents): Pla
   ])
 }
 
-/** The addresses in these texts. The detector knows a bare private key only by its address. */
+/** The addresses in these texts, also after an escape such as `\n`. The detector knows a bare private key only by its address. */
 export const listAccounts = (texts: readonly string[]): string[] =>
-  texts.flatMap((text) => text.match(/\b0x[0-9a-f]{40}\b/gi) ?? [])
+  texts.flatMap((text) => text.match(/0x[0-9a-f]{40}\b/gi) ?? [])
 
 /**
  * Also lists a file of the guest, such as cdh.toml, if that file holds a credential.
@@ -181,20 +181,26 @@ export function listPlainValues(
 function hideCredentials(values: readonly PlainValue[]): ShownValue[] {
   const secrets = values
     .flatMap(({ subject, value, credential }) =>
-      subject === 'variable' && credential ? value : [],
+      subject === 'variable' && credential && value !== '' ? value : [],
     )
     .toSorted((a, b) => b.length - a.length)
-  const hide = (text: string, secret: string): string =>
-    text.replaceAll(secret, (copy, at: number) =>
-      /[a-z\d]/i.test(text[at + copy.length] ?? '') ? copy : MARK,
-    )
   return values.map((one) => {
     if (one.credential) return { ...one, shown: HIDDEN }
     if (one.isSealed || one.subject === 'file') return { ...one, shown: one.value }
     const copies =
       one.subject === 'command' ? secrets.map((text) => JSON.stringify(text).slice(1, -1)) : secrets
-    return { ...one, shown: copies.reduce(hide, one.value).replaceAll(MARK, HIDDEN) }
+    return { ...one, shown: copies.reduce(markCopies, one.value).replaceAll(MARK, HIDDEN) }
   })
+}
+
+/** A regular expression could be too long, and its error would quote the secret. */
+function markCopies(text: string, secret: string): string {
+  let marked = text
+  for (let at = marked.indexOf(secret); at >= 0; at = marked.indexOf(secret, at + 1)) {
+    const rest = marked.slice(at + secret.length)
+    if (!/^[a-z\d]/i.test(rest)) marked = marked.slice(0, at) + MARK + rest
+  }
+  return marked
 }
 
 /** For a release that will be disclosed. */
