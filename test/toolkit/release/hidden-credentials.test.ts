@@ -4,6 +4,7 @@ import { privateKeyToAddress } from 'viem/accounts'
 import { expect, test } from 'vitest'
 import { withDisclosure } from '../../../toolkit/release/folder/disclosure.ts'
 import { readReleaseFolder } from '../../../toolkit/release/folder/folder.ts'
+import { checkPlainSecrets } from '../../../toolkit/release/folder/plain-values.ts'
 import { planUpgrade } from '../../../toolkit/release/plan/plan.ts'
 import { explainPod } from '../../../toolkit/release/plan/plan-pod.ts'
 import { describePlan } from '../../../toolkit/release/publish/outcome-text.ts'
@@ -174,6 +175,27 @@ test.each([
   const { findings, plan } = await upgrade(from, to)
   expect(plan).toContain('[looks like a credential]')
   expect(findings + plan).not.toContain(KEY.slice(2, 34))
+})
+
+test.each<[string, Pod, RegExp, string]>([
+  [
+    'an escaped address',
+    { container: { env: [variable('A', ACCOUNT), variable('B', KEY)] } },
+    /(?<=A=0)x/g,
+    '\\u0078',
+  ],
+  [
+    'a command without the guard’s marker',
+    withAccount(),
+    /\/proc\/eigenx-guard\/2\/app/g,
+    `db://u:${PASSWORD}@db`,
+  ],
+])('a credential is found in a hand-edited policy with %s', async (_, pod, from, to) => {
+  const { initdata } = (await prepare(pod)).folder
+  const policy = initdata.data['policy.rego'] ?? ''
+  expect(policy).toMatch(from)
+  const data = { ...initdata.data, 'policy.rego': policy.replace(from, to) }
+  expect(checkPlainSecrets({ ...initdata, data })).toHaveLength(1)
 })
 
 test('the plan shows a harmless probe', async () => {

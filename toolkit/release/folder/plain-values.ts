@@ -1,6 +1,7 @@
 /** The commands, variables and files that a release's initdata states, and that disclosure publishes. Pure. @module */
 import { createHash } from 'node:crypto'
 import * as z from 'zod'
+import { MARKER_ROOT } from '../../../policy/container-guard.ts'
 import { makeFinding } from '../../../policy/findings.ts'
 import { pathInContainer, readGuardTable } from '../../../policy/guard-table.ts'
 import { readPolicyData } from '../../../policy/read/policy-data.ts'
@@ -109,7 +110,8 @@ export function listContainerTexts(initdata: Initdata, files: FileContents): Pla
   const table = readGuardTable(initdata.data)
   const containers = (readPolicyData(initdata.data, PodTexts)?.containers ?? []).map((one) => {
     const entry = table?.get(one.name)
-    return entry ? { ...one, ...withoutGuard(one, entry) } : one
+    const isMarked = [one.args, ...one.exec].every(([first]) => first?.startsWith(MARKER_ROOT))
+    return entry && isMarked ? { ...one, ...withoutGuard(one, entry) } : one
   })
   return containers.flatMap(({ name, args, exec, env, overridden_env }) => [
     describeCommand(name, args, ['containers', name, 'args']),
@@ -147,13 +149,15 @@ export const listAccounts = (texts: readonly string[]): string[] =>
 /**
  * Also lists a file of the guest, such as cdh.toml, if that file holds a credential.
  * @param files - The contents of the pinned files, as far as they are known.
- * @param accounts - The addresses that the release names anywhere.
+ * @param named - The addresses that the release names outside its containers.
  */
 export function listPlainValues(
   initdata: Initdata,
   files: FileContents,
-  accounts: readonly string[],
+  named: readonly string[],
 ): ShownValue[] {
+  const texts = listContainerTexts(initdata, files)
+  const accounts = [...named, ...listAccounts(texts.map(({ text }) => text))]
   const judge = (one: PlainText): PlainValue => {
     const { text, variable = '', ...value } = one
     const found = value.isSealed ? undefined : findCredential(variable, text, accounts)
@@ -169,7 +173,7 @@ export function listPlainValues(
         ),
   )
   return hideCredentials([
-    ...listContainerTexts(initdata, files).map(judge),
+    ...texts.map(judge),
     ...ofGuest.map(judge).filter(({ credential }) => credential),
   ])
 }
@@ -195,12 +199,14 @@ function hideCredentials(values: readonly PlainValue[]): ShownValue[] {
 
 /** A regular expression could be too long, and its error would quote the secret. */
 function markCopies(text: string, secret: string): string {
-  let marked = text
-  for (let at = marked.indexOf(secret); at >= 0; at = marked.indexOf(secret, at + 1)) {
-    const rest = marked.slice(at + secret.length)
-    if (!/^[a-z\d]/i.test(rest)) marked = marked.slice(0, at) + MARK + rest
+  const parts: string[] = []
+  let from = 0
+  for (let at = text.indexOf(secret); at >= 0; at = text.indexOf(secret, Math.max(from, at + 1))) {
+    if (/[a-z\d]/i.test(text[at + secret.length] ?? '')) continue
+    parts.push(text.slice(from, at))
+    from = at + secret.length
   }
-  return marked
+  return [...parts, text.slice(from)].join(MARK)
 }
 
 /** For a release that will be disclosed. */
@@ -209,11 +215,7 @@ export function checkPlainSecrets(
   files: FileContents = new Map(),
   publicEnv: Readonly<Record<string, string>> = {},
 ): Finding[] {
-  const accounts = listAccounts([
-    ...Object.values(publicEnv),
-    ...Object.values(initdata.data),
-    ...[...files.values()].map(String),
-  ])
+  const accounts = listAccounts([...Object.values(publicEnv), ...Object.values(initdata.data)])
   const message =
     'This looks like a credential, and disclosure makes it public for ever. Remove it from the manifest or the image, and use a variable with the value sealed.NAME.'
   return listPlainValues(initdata, files, accounts)
