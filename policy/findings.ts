@@ -99,6 +99,11 @@ export function quoteList(items: readonly string[]): string {
   return clean(shorten(JSON.stringify(items.map(shorten))))
 }
 
+/** A text without quotes, shortened and free of control characters. */
+export function excerpt(text: string): string {
+  return clean(shorten(text).replace(/\p{Cc}/gu, '\ufffd'))
+}
+
 function shorten(text: string): string {
   return text.length > MAX_QUOTE ? `${text.slice(0, MAX_QUOTE)}…` : text
 }
@@ -107,6 +112,6 @@ function shorten(text: string): string {
  * JSON.stringify escapes C0 controls. This also handles C1, zero-width and bidirectional
  * characters.
  */
-export function clean(text: string): string {
+function clean(text: string): string {
   return text.replace(/[\u007f-\u009f\u200b-\u200f\u2028-\u202e\u2066-\u2069\ufeff]/g, '\ufffd')
 }

@@ -4,7 +4,7 @@
  * @module
  */
 
-import { clean, quote, quoteList } from '../findings.ts'
+import { excerpt, quote, quoteList } from '../findings.ts'
 import type { Finding, PolicyAnalysis, PolicyContainer, PolicyVerdict, Severity } from '../types.ts'
 
 const MARKS: Readonly<Record<Severity, string>> = { refuse: '✗', warn: '!', info: '·' }
@@ -81,6 +81,6 @@ function explainContainer(container: PolicyContainer): string[] {
     ...(container.execCommands.length === 0
       ? []
       : [`exec    ${container.execCommands.length} command(s)`]),
-    ...container.execCommands.map((command) => `        ${clean(command)}`),
+    ...container.execCommands.map((command) => `        ${excerpt(command)}`),
   ]
 }
