@@ -76,7 +76,7 @@ export function applyGuard(
   })
 }
 
-/** A container's commands without the guard's program, and its sealed variables with their secrets' names. */
+/** A container's commands without the guard's marker, and its sealed variables with their secrets' names. */
 export function withoutGuard(
   { args, exec, env }: Pick<Container, 'args' | 'exec' | 'env'>,
   { variables }: GuardedContainer,

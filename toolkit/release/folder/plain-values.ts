@@ -149,7 +149,7 @@ export const listAccounts = (texts: readonly string[]): string[] =>
 /**
  * Also lists a file of the guest, such as cdh.toml, if that file holds a credential.
  * @param files - The contents of the pinned files, as far as they are known.
- * @param named - The addresses that the release names outside its containers.
+ * @param named - Further addresses that the release names, as in `[public_env]`.
  */
 export function listPlainValues(
   initdata: Initdata,
