@@ -87,6 +87,15 @@ test.each<[string, Pod]>([
   ['a pod with guarded start', withAccount(LOGIN)],
   ['a pod that inspect cannot assess', { container: { ...LOGIN, workingDir: '/app/../srv' } }],
   [
+    'a pod that is too large for inspect',
+    {
+      container: {
+        ...LOGIN,
+        env: Array.from({ length: 300 }, (_, i) => variable(`V${i}`, 'word '.repeat(180))),
+      },
+    },
+  ],
+  [
     'a variable that Kubernetes expands',
     {
       container: {
