@@ -211,3 +211,10 @@ test('the plan shows a harmless probe', async () => {
   const { plan } = await upgrade({}, { container: probe('pg_isready') })
   expect(plan).toContain('The host may run ["pg_isready"] at any time.')
 })
+
+test('without a folder, a key is known by its address in a disclosed file', async () => {
+  const { folder } = await prepare({ ...withAccount(), settings: `[public_env]\nB = "${KEY}"` })
+  const { content, changes } = planUpgrade(undefined, folder)
+  const plan = explainPod({ content: withDisclosure(content, folder), changes }, undefined, [])
+  expect(describePlan(plan.changes)).toContain(FLAG)
+})
