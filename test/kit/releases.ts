@@ -22,6 +22,7 @@ export const RELEASES = [
   'b286ed7d',
   '4196458b',
   'e65680c7',
+  '6726618d',
 ] as const
 export type Release = (typeof RELEASES)[number]
 
