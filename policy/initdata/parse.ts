@@ -268,10 +268,17 @@ function parseData(value: TomlValue | undefined): Readonly<Record<string, string
     if (name === '' || name.length > MAX_FILE_NAME)
       throw invalid('[data] has an unusable file name')
     if (typeof content !== 'string') throw invalid(`[data] ${quoteKey(name)} is not a string`)
-    // The parser joins a piece for each escape. Unless copied, they take 20 times the memory.
-    data[name] = structuredClone(content)
+    data[name] = copyThroughBytes(content)
   }
   return data
+}
+
+/**
+ * The parser joins a piece for each escape, and the pieces take 20 times the text's memory. A string
+ * that is decoded from bytes cannot refer to them. JSON keeps a lone surrogate, which UTF-8 would replace.
+ */
+function copyThroughBytes(text: string): string {
+  return JSON.parse(Buffer.from(JSON.stringify(text)).toString())
 }
 
 function digestOf(algorithm: InitdataAlgorithm, bytes: Uint8Array): Uint8Array {
