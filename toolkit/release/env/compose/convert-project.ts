@@ -108,7 +108,7 @@ export async function convertProject(io: Io, input: ProjectInput): Promise<Conve
       names.clear()
       const result = convertCompose({ ...project, controlsApp })
       for (const path of paths) {
-        const entry = await readEntry(io, app, path)
+        const entry = await readEntry(io, app, path, input.earlier)
         room -= entry.kind === 'file' ? entry.bytes.length : 0
         if (room < 0)
           throw new UsageError(
