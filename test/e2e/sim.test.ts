@@ -135,3 +135,9 @@ test('Ctrl-C stops every process, and leaves only the state folder', async () =>
   expect(child.leftFiles()).toEqual([])
   expect(await readFile(join(state, 'release/pod.yaml'), 'utf8')).toContain('kind: Pod')
 })
+
+test('the saved chain keeps only the past states that the EpochLog names', async () => {
+  const chain = JSON.parse(await readFile(join(state, 'chain.json'), 'utf8'))
+  expect(chain.historical_states.length).toBeGreaterThan(0)
+  expect(chain.historical_states.length).toBeLessThan(chain.blocks.length / 5)
+})
