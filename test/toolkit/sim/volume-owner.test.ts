@@ -32,3 +32,9 @@ it('a damaged record is named', async () => {
   writeFileSync(join(parent, '.bad.json'), '{')
   await expect(claim('bad', '0xa', '/shop')).rejects.toThrow('.bad.json')
 })
+
+it('a record of version 0.11.0 still names the volume’s owner', async () => {
+  writeFileSync(join(parent, '.stored.json'), '{"project":"../..","app":"0xa"}')
+  expect(await claim('stored', '0xb', '/bot')).toBe('stored.0xb')
+  expect(await claim('stored', '0xa', '/shop')).toBe('stored')
+})
