@@ -43,3 +43,16 @@ export function fault(text: string): string | undefined {
   const unknown = words.filter((word) => word.startsWith('--') && !known.includes(word))
   return unknown.length === 0 ? undefined : `${text}: no option ${unknown.join(' ')}`
 }
+
+/** @returns The examples that `--help` prints, for all commands. */
+export function listHelpExamples(): string[] {
+  const printed: string[] = []
+  const printHelp = (command: Command): void => {
+    command.outputHelp()
+    command.commands.forEach(printHelp)
+  }
+  printHelp(
+    createProgram({ out: (text: string) => void printed.push(text) } as Io, () => undefined),
+  )
+  return [...printed.join('\n').matchAll(/^ +\$ (.*)/gm)].map(([, example = '']) => example)
+}

@@ -53,8 +53,10 @@ function describeBuild(reader: Reader, build: Node, pushed: string, isNamed: boo
   const isSimple = [...parts].every(
     ([key, text = '']) => /^(?:context|dockerfile|target)$/.test(key) && /^[\w./-]+$/.test(text),
   )
-  if (!isSimple)
-    return `docker compose build --push ${shellWord(reader.service)}${isNamed ? '' : `   # after you give it "image: ${pushed}"`}`
+  if (!isSimple) {
+    const command = `docker compose build --push ${shellWord(reader.service)}`
+    return isNamed ? command : `Give the service "image: ${pushed}", then run: ${command}`
+  }
   const from = (path: string): string =>
     path.startsWith('/') ? path : posix.join(posix.dirname(reader.project.file), path)
   return [

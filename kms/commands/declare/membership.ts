@@ -62,7 +62,7 @@ export function addMembershipCommands(kms: Command): void {
       help(
         'Keep the node running: it takes part in one more reshare. Run "kms deregister" only when this command says so, then stop the node. If the request expires or is cancelled first, the operator rejoins the committee.',
         '$ eigenx-tee kms leave --config operator.toml --hours 48 --require-reshare',
-        '$ eigenx-tee kms leave --config operator.toml --check    exit code 0: it may deregister',
+        '$ eigenx-tee kms leave --config operator.toml --check',
       ),
     )
     .action(async (options) => show((await import('../membership-actions.ts')).leave(options)))

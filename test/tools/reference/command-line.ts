@@ -14,8 +14,8 @@ const ENTRIES = /^(Arguments|Options|\w+ options.*):\n/
 const MIN_SHARING_COMMANDS = 4
 /** Options that an earlier command explains become a link, if their text has this many characters. */
 const MIN_LINKED_LENGTH = 100
-/** A pipe, a redirection, a substitution, a command after `--`, or a remark after an example. */
-const SHELL_SYNTAX = /[|<>]|\$\(| -- |\S {2}/
+/** A pipe, a redirection, a substitution, or a command after `--`. */
+const SHELL_SYNTAX = /[|<>]|\$\(| -- /
 /** How the notes begin if only a guest's own units run the command. */
 const GUEST_ONLY = /^Only for a (Kata guest|guest|podVM)\b/
 

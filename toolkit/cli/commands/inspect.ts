@@ -53,7 +53,7 @@ export function addInspectCommand(program: Command, { io, exit }: Context): void
         'Each check is passed, failed or unknown; one that depends on a review says "review", and then "accepted". Exit code 0 means that none failed, that the chain was read whole, and that the URL and everything you required passed. Without --strict, other checks may still be unknown.',
         '$ eigenx-tee inspect https://app.example.com --strict --app 0x… --repo https://github.com/acme/app --min-delay 48h',
         '$ eigenx-tee inspect 0x… --strict --accept HASH --json > seen.json',
-        '$ eigenx-tee inspect 0x… --strict --accept HASH --since seen.json   from cron',
+        '$ eigenx-tee inspect 0x… --strict --accept HASH --since seen.json',
       ),
     )
     .action(async (target, options) =>

@@ -219,9 +219,9 @@ export function addNetworkCommands(program: Command, { io, exit }: Context): voi
     .addHelpText(
       'after',
       help(
-        'Reads the active epoch of the master key and of each delegation key from the EpochLog, probes every registered operator, and compares its guests and TCB floors with the file. Needs no key and sends no transaction. The exit code is also 1 while a key has no active epoch, or no guest of the file has a threshold.',
+        'Reads the active epoch of the master key and of each delegation key from the EpochLog, probes every registered operator, and compares its guests and TCB floors with the file. Needs no key and sends no transaction. The exit code is also 1 while a key has no active epoch, or no guest of the file has a threshold. With --min-tolerance 1, exit code 0 means that one operator may restart.',
         '$ eigenx-tee network status --network network.toml',
-        '$ eigenx-tee network status --min-tolerance 1    exit code 0: one operator may restart',
+        '$ eigenx-tee network status --min-tolerance 1',
       ),
     )
     .action(async (options) => exit(await (await handlers()).status(io, options)))

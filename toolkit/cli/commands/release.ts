@@ -197,10 +197,10 @@ function addReadingCommands(release: Command, { io, exit }: Context): void {
     .addHelpText(
       'after',
       help(
-        'Exit code 1 if no pod of the app gets its key.',
+        'Exit code 1 if no pod of the app gets its key. With an app’s id, the command needs no folder.',
         '$ eigenx-tee release status release/ --app-controller 0x…',
         '$ kubectl get pods -o yaml | eigenx-tee release status release/ --check --manifest -',
-        '$ eigenx-tee release status 0x… --network network.toml      any app, without its folder',
+        '$ eigenx-tee release status 0x… --network network.toml',
       ),
     )
     .action(async (folder, options) =>
@@ -242,9 +242,9 @@ function addReadingCommands(release: Command, { io, exit }: Context): void {
     .addHelpText(
       'after',
       help(
-        'A current admin of the app must sign. Prints one line per pod start: look for any that are not yours. Also prints since when the list is complete; exit code 1 if too few operators respond.',
+        'A current admin of the app must sign. Prints one line per pod start: look for any that are not yours. Also prints since when the list is complete; exit code 1 if too few operators respond. With --questions, save each signature as OPERATOR.sig beside OPERATOR.json, and repeat the command.',
         '$ eigenx-tee release grants release/ --key-file ~/.config/eigenx-tee/owner.key',
-        '$ eigenx-tee release grants release/ --questions questions/    repeat with OPERATOR.sig beside OPERATOR.json',
+        '$ eigenx-tee release grants release/ --questions questions/',
       ),
     )
     .action(async (folder, options) =>

@@ -74,10 +74,10 @@ export function addSimCommands(program: Command, { io, exit }: Context): void {
     .addHelpText(
       'after',
       help(
-        'With a command, pod.yaml and .env are read if they exist, and --verifiable is implied. Without a command, the simulator runs until Ctrl-C, and "sim run" starts your app. Only the TEE is simulated. Its keys are unprotected, and no production operator accepts them. A state folder inside the project keeps them in ~/.local/state/eigenx-tee/sim. Delete the state folder to start over.',
+        'With a command, pod.yaml and .env are read if they exist, and --verifiable is implied. Without a command, the simulator runs until Ctrl-C, and "sim run" starts your app in another terminal. Only the TEE is simulated. Its keys are unprotected, and no production operator accepts them. A state folder inside the project keeps them in ~/.local/state/eigenx-tee/sim. Delete the state folder to start over.',
         '$ eigenx-tee sim -- npm start',
         '$ eigenx-tee sim --pod pod.yaml --secrets .env',
-        '$ eigenx-tee sim run -- node app.js     in another terminal',
+        '$ eigenx-tee sim run -- node app.js',
       ),
     )
     .action(async (command, options) => {
