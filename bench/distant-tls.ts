@@ -4,8 +4,8 @@ import { type AddressInfo, connect, createServer, type Server, type Socket } fro
 import { pipeline } from 'node:stream'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { createServer as createTlsServer } from 'node:tls'
+import type { Cleanup } from '../sdk/node/cleanup.ts'
 import { certify, serverUnder } from '../test/kit/extra-roots.ts'
-import type { Cleanup } from '../toolkit/sim/cleanup.ts'
 
 export type DistantTls = {
   /** The root certificate, in PEM. */

@@ -10,11 +10,11 @@ import { join } from 'node:path'
 import { NETWORK_FILE } from '../helper/containers/paths.ts'
 import { MAX_OPEN_PORTS } from '../policy/open-ports.ts'
 import { bundleGuest } from '../scripts/bundle.ts'
+import { createCleanup } from '../sdk/node/cleanup.ts'
 import { describeSpec } from '../test/boot/container-agent.ts'
 import { createGuest } from '../test/helper/containers/kit.ts'
 import { canFilter, createNamespace, type Namespace } from '../test/kit/namespaces.ts'
 import { container, podYaml, prepare } from '../test/policy/prepare/kit.ts'
-import { createCleanup } from '../toolkit/sim/cleanup.ts'
 import { type Row, treeCpuMs } from './row.ts'
 
 const RUNS = 20

@@ -1,4 +1,6 @@
 #!/usr/bin/env node
+import { createCommandLine, openOutput, reportFailure } from '../sdk/node/command-line.ts'
+import { help } from '../sdk/node/commands.ts'
 /**
  * The operator's program: the `kms` commands and nothing else. It is the trusted program that holds
  * a key share, and `contents.txt` lists every file and package in it.
@@ -20,8 +22,7 @@
  * The share comes from the DKG and the reshares that `epoch/driver.ts` runs.
  * @module
  */
-import { createCommandLine, openOutput, reportFailure } from '../sdk/node/command-line.ts'
-import { help } from '../sdk/node/commands.ts'
+import { exitWith } from '../sdk/node/exit.ts'
 import { registerKmsCommands } from './commands/kms.ts'
 import { addDeprecatedKmsCommands } from './deprecated/commands.ts'
 
@@ -40,6 +41,7 @@ program.showHelpAfterError(OTHER_COMMANDS)
 
 try {
   await program.parseAsync(argv, { from: 'user' })
+  exitWith(0)
 } catch (error) {
-  process.exitCode = reportFailure(error, argv, output)
+  exitWith(reportFailure(error, argv, output))
 }

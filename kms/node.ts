@@ -3,8 +3,10 @@
  * folders; the others take their dependencies as arguments.
  * @module
  */
+
 import type { Address } from '../sdk/chain/types.ts'
 import { startMcl } from '../sdk/crypto/mcl.ts'
+import { createCleanup } from '../sdk/node/cleanup.ts'
 import { startBn254 } from '../sdk/protocol/bn254-mcl.ts'
 import type { KmsConfig } from './config/operator-toml.ts'
 import { reloadConfig } from './config/reload.ts'
@@ -12,7 +14,7 @@ import { type GivenKeys, readOperatorKeys } from './custody/signer.ts'
 import type { ReleaseKeeper } from './releases/keeper.ts'
 import { startAudit } from './start/audit.ts'
 import { startChain } from './start/chain.ts'
-import type { Context } from './start/context.ts'
+import { type Context, stopDeadlineMs } from './start/context.ts'
 import { openKeys, runProtocols } from './start/keys.ts'
 import { startMonitor } from './start/monitor.ts'
 import { startReleases } from './start/releases.ts'
@@ -38,7 +40,11 @@ export type RunningOperator = {
   reload: (next: KmsConfig) => void
   /** Shows in the status that a changed file was not loaded, until the next `reload`. */
   reportReload: (problem: ReloadProblem) => void
-  /** Finishes requests in progress, then closes everything. Safe to call twice. */
+  /**
+   * Finishes requests in progress, then closes everything, even if a part fails to close. Safe to
+   * call twice.
+   * @throws EigenxError STORE_UNAVAILABLE; TIMEOUT after `limits.shutdown_ms` and 10 more seconds
+   */
   stop: () => Promise<void>
 }
 
@@ -68,10 +74,7 @@ export async function startWithKeys(
   const { signer, signingKey, account } = await readOperatorKeys(config.operator, given)
   // Metrics are loaded only if there is a listener to serve them.
   const metrics = config.metrics && (await import('./telemetry/metrics.ts')).createMetrics()
-  const closers: Context['closers'] = []
-  const stop = async () => {
-    for (const close of closers.splice(0).reverse()) await close()
-  }
+  const cleanup = createCleanup(stopDeadlineMs(config))
   let current = config
   let reloadProblem: ReloadProblem | undefined
   const context: Context = {
@@ -79,7 +82,7 @@ export async function startWithKeys(
     log,
     metrics,
     now,
-    closers,
+    cleanup,
     current: () => current,
     reloadProblem: () => reloadProblem,
   }
@@ -103,7 +106,7 @@ export async function startWithKeys(
       now,
       onPoll: (provider, result) => metrics?.jwksPolled(provider, result),
     })
-    closers.push(() => tokens?.stop())
+    cleanup.add(() => tokens?.stop())
     const audit = await startAudit(context, { chain, keys, signer })
     const monitor = startMonitor(context, { chain, verifier, keys, audit, signingKey })
     const servers = await startServers(context, {
@@ -118,13 +121,11 @@ export async function startWithKeys(
     const { api, metricsUrl } = servers
     const protocols = runProtocols(context, keys, chain)
     // Reverse order: no new requests, then the protocol, then chain and store.
-    closers.push(
-      protocols.stop,
-      () => api.close(),
-      () => {
-        chain.status.accepting = false
-      },
-    )
+    cleanup.add(protocols.stop)
+    cleanup.add(() => api.close())
+    cleanup.add(() => {
+      chain.status.accepting = false
+    })
     log.info({ event: 'listening', url: api.url, metricsUrl }, 'operator listening')
     return {
       url: api.url,
@@ -145,10 +146,9 @@ export async function startWithKeys(
       reportReload: (problem) => {
         reloadProblem = problem
       },
-      stop,
+      stop: cleanup.run,
     }
   } catch (error) {
-    await stop()
-    throw error
+    return await cleanup.fail(error)
   }
 }

@@ -1,7 +1,8 @@
 #!/usr/bin/env node
-/** The program `kms-server`. @module */
 import { env } from 'node:process'
+/** The program `kms-server`. @module */
+import { exitWith } from '../../sdk/node/exit.ts'
 import { runServerProgram } from './server-program.ts'
 import { openTerminal } from './terminal.ts'
 
-process.exitCode = await runServerProgram(process.argv.slice(2), env, openTerminal('kms-server'))
+exitWith(await runServerProgram(process.argv.slice(2), env, openTerminal('kms-server')))

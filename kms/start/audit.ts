@@ -11,7 +11,7 @@ import type { Keys } from './keys.ts'
 export const PUBLISH_HEAD_MS = 60_000
 
 export async function startAudit(
-  { log, now, closers }: Context,
+  { log, now, cleanup }: Context,
   { chain, keys, signer }: { chain: Chain; keys: Keys; signer: SignerPort },
 ): Promise<AuditLog> {
   const { domain, storeFor, others, hasReplicas, outputs } = keys.apps
@@ -26,9 +26,9 @@ export async function startAudit(
     servingSince: () => servingSince({ outputs: outputs() }, lowerHex(signer.operator), now()),
     replica: hasReplicas ? hostname() : undefined,
   })
-  closers.push(audit.close)
+  cleanup.add(audit.close)
   const publishing = setInterval(audit.publishHead, PUBLISH_HEAD_MS)
-  closers.push(() => clearInterval(publishing))
+  cleanup.add(() => clearInterval(publishing))
   await audit.publishHead()
   return audit
 }

@@ -41,7 +41,7 @@ export type ChainProbes = {
 
 /** @param repeat - Runs `work` until the operator stops, with the pause that it returns. */
 export function startChainProbes(
-  { config, closers }: Context,
+  { config, cleanup }: Context,
   { chain, keys }: { chain: Chain; keys: Keys },
   repeat: (work: () => Promise<number>) => unknown,
 ): ChainProbes {
@@ -89,7 +89,7 @@ export function startChainProbes(
 
   // A provider that has pruned events must not count as one that contradicts the others.
   const historyReader = createChainReader(config.chain)
-  closers.push(() => historyReader.close())
+  cleanup.add(() => historyReader.close())
   const probeHistory = createHistoryProbe(historyReader, config.contracts, keys.apps.domain)
   let history: History | undefined
   const finalBlocks = new Set<bigint | undefined>()

@@ -22,10 +22,10 @@ export type Chain = {
 }
 
 export function startChain(context: Context, account: OperatorKeys['account']): Chain {
-  const { config, now, closers } = context
+  const { config, now, cleanup } = context
   const reader = openReader(context, config.chain)
   const poster = createPoster({ ...config.chain, account })
-  closers.push(() => poster.close())
+  cleanup.add(() => poster.close())
   const pace = createPace(reader, { ...config.epoch, ...config.chain, now })
   const membership = createMembershipPort(pace.reader, config.contracts)
   const status: NodeStatus = { startedAtMs: now(), accepting: true }
@@ -34,7 +34,7 @@ export function startChain(context: Context, account: OperatorKeys['account']): 
 }
 
 export function openReader(
-  { log, metrics, closers }: Context,
+  { log, metrics, cleanup }: Context,
   chain: KmsConfig['chain'],
 ): ChainReader {
   const reader = createChainReader({
@@ -44,7 +44,7 @@ export function openReader(
       log.warn({ provider, kind, what }, 'a chain provider contradicts the others')
     },
   })
-  closers.push(() => reader.close())
+  cleanup.add(() => reader.close())
   return reader
 }
 

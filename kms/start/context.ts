@@ -1,4 +1,5 @@
 /** The context that every part of an operator gets at startup. @module */
+import type { Cleanup } from '../../sdk/node/cleanup.ts'
 import type { KmsConfig } from '../config/operator-toml.ts'
 import type { ReloadProblem } from '../telemetry/dependencies.ts'
 import type { Log } from '../telemetry/log.ts'
@@ -15,6 +16,11 @@ export type Context = {
   metrics: Metrics | undefined
   /** Unix milliseconds. */
   now: () => number
-  /** Run in reverse order when the operator stops or fails to start. */
-  closers: (() => unknown)[]
+  /** Runs when the operator stops or fails to start. */
+  cleanup: Cleanup
 }
+
+/** The time for closing protocols and stores, after requests have drained. */
+const CLOSING_MS = 10_000
+
+export const stopDeadlineMs = ({ limits }: KmsConfig): number => limits.shutdownMs + CLOSING_MS

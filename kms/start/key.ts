@@ -4,10 +4,12 @@
  * store that decrypts them, do not leave `openKey`.
  * @module
  */
+
 import { randomBytes } from '@noble/hashes/utils.js'
 import { sourceOf } from '../../certs/agent/source.ts'
 import { parseHex } from '../../sdk/bytes.ts'
 import type { ChainReader } from '../../sdk/chain/reader.ts'
+import type { Cleanup } from '../../sdk/node/cleanup.ts'
 import { ADMISSION, DEVNET_ADMISSION } from '../../sdk/protocol/admission.ts'
 import { parseEncryptionKey } from '../../sdk/protocol/terms.ts'
 import type { EvidenceDeps } from '../authorize/types.ts'
@@ -46,8 +48,8 @@ export type KeyDeps = Pick<EpochDeps, 'membership' | 'signer' | 'pause'> & {
   verifier: () => EvidenceDeps
   /** Unix milliseconds. */
   now: () => number
-  /** Run when the operator stops. */
-  closers: (() => unknown)[]
+  /** Runs when the operator stops. */
+  cleanup: Cleanup
 }
 
 /**
@@ -64,7 +66,7 @@ export async function openKey(
   const domain = domainOf(config, tenant)
   const log = tenant === undefined ? deps.log : deps.log.child({ platform: tenant.contract })
   const { store, shared } = await openStore(config, { operator: signer.operator, domain })
-  deps.closers.push(() => store.close())
+  deps.cleanup.add(() => store.close())
   const transport = createPeerTransport({ timeoutMs: config.limits.peerTimeoutMs, domain })
   const peers = countPeerCalls(transport, deps.metrics)
   await requireSoleInstance({ domain, membership, peers }, signer.operator, shared)
@@ -124,7 +126,7 @@ export async function openKey(
     pollMs: config.epoch.pollMs,
     log,
   })
-  deps.closers.push(backups.stop)
+  deps.cleanup.add(backups.stop)
   const { keyRing, ...protocol } = node
   return {
     domain,

@@ -100,7 +100,7 @@ export function roundPauseMs(pollMs: number, operators: number): number {
 }
 
 export function startMonitor(context: Context, parts: Parts): Monitor {
-  const { config, log, now, closers } = context
+  const { config, log, now, cleanup } = context
   const stopping = new AbortController()
   const { signal } = stopping
   /** @param work - Returns the pause before its next run, in milliseconds. */
@@ -149,7 +149,7 @@ export function startMonitor(context: Context, parts: Parts): Monitor {
     if (!signal.aborted) logChanges(report())
     return roundPauseMs(config.epoch.pollMs, 0)
   })
-  closers.push(() => {
+  cleanup.add(() => {
     stopping.abort()
     return probingStores
   })

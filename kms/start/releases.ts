@@ -16,7 +16,7 @@ const VISIT_POLLS = 100
 
 /** @throws EigenxError STORE_CORRUPT, STORE_UNAVAILABLE */
 export async function startReleases(
-  { config, current, log, now, closers }: Context,
+  { config, current, log, now, cleanup }: Context,
   { reader, membership }: Chain,
   store: Store,
 ): Promise<ReleaseKeeper> {
@@ -37,7 +37,7 @@ export async function startReleases(
   const { pollMs } = config.epoch
   const stopping = new AbortController()
   const { signal } = stopping
-  closers.push(() => stopping.abort())
+  cleanup.add(() => stopping.abort())
   // The epoch protocol reads the final block and the set anyway, and reports a failing chain.
   const repeat = async (step: (final: bigint) => Promise<void>): Promise<void> => {
     while (!signal.aborted) {

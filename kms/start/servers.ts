@@ -35,7 +35,7 @@ export type Servers = {
 
 /** @throws EigenxError CONFIG_INVALID when an address cannot be bound */
 export async function startServers(context: Context, parts: Parts): Promise<Servers> {
-  const { config, metrics, closers } = context
+  const { config, metrics, cleanup } = context
   let app = appOf(context, parts, config)
   const metricsListener = await listenForMetrics({
     config,
@@ -46,7 +46,7 @@ export async function startServers(context: Context, parts: Parts): Promise<Serv
     expiries: parts.monitor.expiries,
     anchors: parts.verifier.anchors,
   })
-  closers.push(() => metricsListener?.close())
+  cleanup.add(() => metricsListener?.close())
   const newest: Pick<KmsApp, 'fetch'> = { fetch: (...request) => app.fetch(...request) }
   return {
     api: await listen(newest, { ...config.listen, limits: config.limits }),

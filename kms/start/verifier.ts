@@ -23,17 +23,17 @@ export type Verifier = Pick<MetricsListenerInput, 'anchors' | 'expiries'> & {
 
 /** @throws EigenxError CONFIG_INVALID */
 export async function startVerifier(context: Context, reader: ChainReader): Promise<Verifier> {
-  const { config, log, metrics, now, closers } = context
+  const { config, log, metrics, now, cleanup } = context
   const anchors = await readAnchors(config.development)
   await createFolders(config)
   const seen = createSeenCrls((list) => threads.broadcast(list))
   const threadsOf = (config: KmsConfig) => createThreads({ config, reader, seen, log, now })
   let threads = threadsOf(config)
-  closers.push(() => threads.close())
+  cleanup.add(() => threads.close())
   const snp = await startSnpService({ config, anchors, log, now, seen })
-  closers.push(() => snp.stop())
+  cleanup.add(() => snp.stop())
   const tdx = await startTdxService({ config, anchors, log, now, seen })
-  closers.push(() => tdx?.stop())
+  cleanup.add(() => tdx?.stop())
   const reloadFolders = () => Promise.all([snp.refresh(), tdx?.refresh(), threads.refresh()])
   const refresherOf = (config: KmsConfig) =>
     startRefresher({
@@ -45,7 +45,7 @@ export async function startVerifier(context: Context, reader: ChainReader): Prom
       onWritten: reloadFolders,
     })
   let refresher = refresherOf(config)
-  closers.push(() => refresher?.stop())
+  cleanup.add(() => refresher?.stop())
   const vceks = createVcekService({
     config: context.current,
     anchors: anchors.snp,
@@ -53,7 +53,7 @@ export async function startVerifier(context: Context, reader: ChainReader): Prom
     now,
     onFetched: (result) => metrics?.collateralUpdated('amd', result),
   })
-  closers.push(vceks.stop)
+  cleanup.add(vceks.stop)
   return {
     anchors: { snp: anchors.snp, tdx: tdx?.deps.anchors },
     expiries: () => [...snp.expiries(), ...(tdx?.expiries() ?? [])],

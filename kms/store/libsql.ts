@@ -53,7 +53,7 @@ export async function openLibsqlStore(input: LibsqlStoreInput): Promise<Store> {
     await guard(() => claim(engine, input, sealer))
     return storeOver(engine, sealer, createQueue())
   } catch (error) {
-    await close(connection)
+    await close(connection).catch(() => undefined)
     throw error
   }
 }

@@ -32,7 +32,7 @@ export async function migrated(store: Store, operator: Address, path?: string): 
       view = withStaged(view, await migration(view, operator, path))
     }
   } catch (error) {
-    await store.close()
+    await store.close().catch(() => undefined)
     throw error
   }
 }

@@ -13,8 +13,8 @@ import { boundFolder, CDI_FILE, DATA_FOLDER, MOUNT_POINT } from '../../helper/vo
 import { STATUS_FILE } from '../../helper/volume/status.ts'
 import { DISK_SERVER_PORT } from '../../policy/volume-device.ts'
 import { readEnvironment } from '../../sdk/environment.ts'
+import { createCleanup } from '../../sdk/node/cleanup.ts'
 import { readProgram } from '../../toolkit/image/input.ts'
-import { createCleanup } from '../../toolkit/sim/cleanup.ts'
 import { FIXTURE, MIB, readFixtureDisk, readGrownVolume } from '../helper/volume/disk-image.ts'
 import { writeFiles } from '../toolkit/image/kit.ts'
 import {

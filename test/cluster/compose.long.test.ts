@@ -5,7 +5,7 @@
 import { readFileSync } from 'node:fs'
 import { afterAll, beforeAll, describe, test } from 'vitest'
 import { locateCli } from '../../scripts/checkout/programs.ts'
-import { createCleanup } from '../../toolkit/sim/cleanup.ts'
+import { createCleanup } from '../../sdk/node/cleanup.ts'
 import { convert } from '../toolkit/compose/kit.ts'
 import { type Cluster, startCluster, waitFor } from './cluster.ts'
 import { readContainers } from './containerd.ts'

@@ -2,17 +2,19 @@
  * From `release prepare` or `deploy` to the mnemonic, under a real kubelet and containerd. runc stands in for Kata,
  * so the test puts containerd's specs to the agent policy itself, and simulates the guest's attestation.
  */
+
 import { readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { validateMnemonic } from 'bip39'
 import { build } from 'esbuild'
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest'
+import { createCleanup } from '../../sdk/node/cleanup.ts'
 import { HELPER_PROGRAM } from '../../toolkit/image/helper-units.ts'
 import { startAttestationAgent } from '../../toolkit/sim/aa.ts'
 import { describeConfig } from '../../toolkit/sim/app.ts'
-import { createCleanup, settleAll } from '../../toolkit/sim/cleanup.ts'
 import { devKey } from '../../toolkit/sim/contracts/deploy.ts'
 import { type Devnet, startDevnet } from '../../toolkit/sim/devnet.ts'
+import { settleAll } from '../../toolkit/sim/settle.ts'
 import { ROOT } from '../kit/child.ts'
 import { run } from '../kit/installed.ts'
 import { copyGuestBundle } from '../kit/shared-builds.ts'

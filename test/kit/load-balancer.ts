@@ -5,7 +5,7 @@
  */
 import { once } from 'node:events'
 import { connect, createServer } from 'node:net'
-import type { Cleanup } from '../../toolkit/sim/cleanup.ts'
+import type { Cleanup } from '../../sdk/node/cleanup.ts'
 
 type Port = { port: number; targetPort: number }
 export type Service = { metadata: { annotations?: object }; spec: { ports: Port[] } }

@@ -3,7 +3,7 @@ import { execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync } from 'node:fs'
 import { promisify } from 'node:util'
-import type { Cleanup } from '../../toolkit/sim/cleanup.ts'
+import type { Cleanup } from '../../sdk/node/cleanup.ts'
 
 export const POD = ['192.0.2.2', '2001:db8::2'] as const
 export const NODE = ['192.0.2.1', '2001:db8::1'] as const

@@ -1,9 +1,9 @@
 /** Pebble, the ACME test server, with its DNS server, on loopback. Needs `.ci/install-pebble`. @module */
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import type { Cleanup } from '../../sdk/node/cleanup.ts'
 import { createKeyPair } from '../../sdk/node/key-pair.ts'
 import { selfSign } from '../../sdk/node/self-signed.ts'
-import type { Cleanup } from '../../toolkit/sim/cleanup.ts'
 import { findFreePorts } from '../../toolkit/sim/operators.ts'
 import { startProgram } from '../../toolkit/sim/program.ts'
 import { run } from './installed.ts'

@@ -3,7 +3,7 @@ import { execFile } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { locateCli } from '../../scripts/checkout/programs.ts'
-import { createCleanup } from '../../toolkit/sim/cleanup.ts'
+import { createCleanup } from '../../sdk/node/cleanup.ts'
 import { openFixture } from '../kit/releases.ts'
 import { resumeChain } from './recorded-set.ts'
 

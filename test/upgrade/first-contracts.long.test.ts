@@ -5,7 +5,7 @@
 import { writeFileSync } from 'node:fs'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { locateCli } from '../../scripts/checkout/programs.ts'
-import { createCleanup } from '../../toolkit/sim/cleanup.ts'
+import { createCleanup } from '../../sdk/node/cleanup.ts'
 import { devAddress, devKey, readMembers } from '../../toolkit/sim/contracts/deploy.ts'
 import { callAnvil } from '../../toolkit/sim/devnet.ts'
 import { type Fixture, openFixture } from '../kit/releases.ts'

@@ -2,8 +2,8 @@
 import { rmSync } from 'node:fs'
 import { afterAll, beforeAll, expect, test, vi } from 'vitest'
 import { locateCli } from '../../scripts/checkout/programs.ts'
+import { createCleanup } from '../../sdk/node/cleanup.ts'
 import { SIMULATED_MEASUREMENT } from '../../toolkit/sim/amd.ts'
-import { createCleanup } from '../../toolkit/sim/cleanup.ts'
 import { type Fixture, openFixture } from '../kit/releases.ts'
 import { type RecordedSet, resumeSet, runIn } from './recorded-set.ts'
 

@@ -1,11 +1,12 @@
 #!/usr/bin/env node
+import { mkdir, readdir, realpath, stat } from 'node:fs/promises'
+import { isatty } from 'node:tty'
+import { openOutput } from '../../sdk/node/command-line.ts'
 /**
  * The entry point of `eigenx-tee`, the full command line.
  * @module
  */
-import { mkdir, readdir, realpath, stat } from 'node:fs/promises'
-import { isatty } from 'node:tty'
-import { openOutput } from '../../sdk/node/command-line.ts'
+import { exitWith } from '../../sdk/node/exit.ts'
 import {
   collectBounded,
   readFileBounded,
@@ -78,4 +79,4 @@ const io: Io = {
     }),
 }
 
-process.exitCode = await run(process.argv.slice(2), io)
+exitWith(await run(process.argv.slice(2), io))

@@ -1,4 +1,6 @@
 #!/usr/bin/env node
+import { once } from 'node:events'
+import { createCommandLine, openOutput, reportFailure } from '../../sdk/node/command-line.ts'
 /**
  * The delegation manager: the trusted program between a tenant's gateway and the operators. It sees
  * the shared secret of every request that is not sealed, and signs responses with its app's wallet.
@@ -16,8 +18,7 @@
  * 6. `app.ts` encrypts the secret to the reader, and signs the response.
  * @module
  */
-import { once } from 'node:events'
-import { createCommandLine, openOutput, reportFailure } from '../../sdk/node/command-line.ts'
+import { exitWith } from '../../sdk/node/exit.ts'
 import { addServeCommand } from './command.ts'
 
 const argv = process.argv.slice(2)
@@ -30,6 +31,7 @@ addServeCommand(delegation, { ...output, interrupted })
 
 try {
   await program.parseAsync(argv, { from: 'user' })
+  exitWith(0)
 } catch (error) {
-  process.exitCode = reportFailure(error, argv, output)
+  exitWith(reportFailure(error, argv, output))
 }

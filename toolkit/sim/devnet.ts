@@ -14,12 +14,12 @@ import { join } from 'node:path'
 import artifacts from '../../kms/contracts/artifacts.json' with { type: 'json' }
 import { equalBytes, tryJson } from '../../sdk/bytes.ts'
 import { MULTICALL3 } from '../../sdk/chain/multicall.ts'
+import { type Cleanup, createCleanup } from '../../sdk/node/cleanup.ts'
 import { readFileBounded, replacePrivateFile } from '../../sdk/node/files.ts'
 import { locateCli } from '../built/programs.ts'
 import type { VcekSource } from './amd.ts'
 import { type Anvil, startAnvil } from './anvil.ts'
 import { type PublishedApp, type PublishInput, publishApp } from './app.ts'
-import { type Cleanup, createCleanup, settleAll } from './cleanup.ts'
 import {
   type Devnet as DevnetContracts,
   deployDevnet,
@@ -45,6 +45,7 @@ import {
   startOperator,
 } from './operators.ts'
 import { saveChain } from './saved-chain.ts'
+import { settleAll } from './settle.ts'
 import { createVendor, type SimulatedTee, type Vendor } from './vendor.ts'
 
 export type DevnetOptions = {
@@ -119,15 +120,16 @@ type Saved = { contracts: DevnetContracts; agentPort: number; operators: readonl
 /** The keys are absent if the devnet has a key folder. */
 type SavedOperator = Pick<OperatorSetup, 'address' | 'url' | 'port'> & Partial<OperatorKeys>
 
+export const STOP_DEADLINE_MS = 60_000
+
 export async function startDevnet(options: DevnetOptions = {}): Promise<Devnet> {
-  const cleanup = createCleanup()
+  const cleanup = createCleanup(STOP_DEADLINE_MS)
   const giveUp = () => void cleanup.run().catch(() => undefined)
   options.signal?.addEventListener('abort', giveUp, { once: true })
   try {
     return await assemble(options, cleanup)
   } catch (error) {
-    await cleanup.run()
-    throw error
+    return await cleanup.fail(error)
   } finally {
     options.signal?.removeEventListener('abort', giveUp)
   }

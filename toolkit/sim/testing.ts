@@ -87,7 +87,7 @@ export async function createSimulator(options: SimulatorOptions = {}): Promise<S
       [Symbol.asyncDispose]: devnet.stop,
     }
   } catch (error) {
-    await devnet.stop()
+    await devnet.stop().catch(() => undefined)
     throw error
   }
 }

@@ -4,8 +4,8 @@ import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { parseAaSnpEvidence } from '../../../certs/amd/agent-json.ts'
 import { parseSnpReport } from '../../../certs/amd/report.ts'
+import type { Cleanup } from '../../../sdk/node/cleanup.ts'
 import type { Launch } from '../../../toolkit/sim/certificates.ts'
-import type { Cleanup } from '../../../toolkit/sim/cleanup.ts'
 import type { Vendor } from '../../../toolkit/sim/vendor.ts'
 import {
   encodeField,

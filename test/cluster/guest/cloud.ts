@@ -1,7 +1,7 @@
 /** What a cloud adds to the test cluster: a folder for each claim, and an address for each load balancer. @module */
 import { mkdir } from 'node:fs/promises'
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { Cleanup } from '../../../toolkit/sim/cleanup.ts'
+import type { Cleanup } from '../../../sdk/node/cleanup.ts'
 import type { Cluster } from '../cluster.ts'
 import { onNode } from '../containerd.ts'
 

@@ -9,7 +9,7 @@ import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { createCleanup } from '../../../toolkit/sim/cleanup.ts'
+import { createCleanup } from '../../../sdk/node/cleanup.ts'
 import { FIXTURE, type GrownVolume, MIB, packDisk } from '../../helper/volume/disk-image.ts'
 
 const [checkout = '', name = ''] = process.argv.slice(2)
