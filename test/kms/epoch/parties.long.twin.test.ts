@@ -25,7 +25,7 @@ const outputsOf = (world: World) => world.witness.history.map(({ output }) => ou
 const THIEF_KEY = 5n
 const thief = { keys: [THIEF_KEY], shares: [] }
 
-/** As with `epoch.attested`: only keys that exist inside a node are dealt to. */
+/** As with `epoch.attested` and an ideal image: only keys that exist inside a node are dealt to. */
 function requireAttestation(world: World): void {
   world.proofs = () => ({
     refresh: async () => undefined,
@@ -128,7 +128,7 @@ it('the network cannot bring back an erased key by replaying its record to resta
 })
 
 // Threat model: P5
-describe('the host of an attested operator, with its signing key and its traffic,', () => {
+describe('a host with an operator’s signing key and traffic, but not its encryption key,', () => {
   it('gets no share from complaints about a dealing that it has changed', async () => {
     const { world, sealed } = await establish({
       seed: 3105,
