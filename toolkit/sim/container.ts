@@ -1,12 +1,12 @@
 /** `sim run --engine`: a local container that reaches the simulated pod's helper. @module */
-import { chmod, mkdtemp, rm } from 'node:fs/promises'
+import { chmod, rm } from 'node:fs/promises'
 import { connect, createServer, type Socket } from 'node:net'
-import { tmpdir } from 'node:os'
 import { basename, dirname, join } from 'node:path'
 import { listenOnSocket, prepareSocket } from '../../helper/socket/serve.ts'
 import { countPlaceholders } from '../../policy/placeholders.ts'
 import { HELPER_SOCKET, parseEndpoint, SIMULATOR_ENDPOINT } from '../../sdk/client/endpoint.ts'
 import { readEnvironment, runCommand } from './run.ts'
+import { makeTemporarySocketFolder } from './socket-path.ts'
 
 export type ContainerOptions = {
   /** A program with the command line of `docker run`. */
@@ -53,7 +53,7 @@ export async function runContainer(
     helper.on('error', () => client.destroy())
     client.pipe(helper).pipe(client)
   })
-  const parent = await mkdtemp(join(tmpdir(), 'eigenx-'))
+  const parent = await makeTemporarySocketFolder('eigenx-')
   try {
     const folder = join(parent, 'run')
     const path = join(folder, basename(HELPER_SOCKET))

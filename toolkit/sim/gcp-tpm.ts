@@ -1,13 +1,13 @@
 /** The guest's side of a simulated Compute Engine instance: a vTPM that knows only the helper's commands. @module */
 import { once } from 'node:events'
-import { mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { rm, writeFile } from 'node:fs/promises'
 import { createServer } from 'node:net'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { GCP_VARIABLES, NV_INDEX } from '../../certs/agent/gcp-tpm.ts'
 import { ALGORITHM, COMMANDS, sized, u16, u32 } from '../../certs/agent/tpm-commands.ts'
 import { concatBytes } from '../../sdk/bytes.ts'
 import type { Google } from './gcp.ts'
+import { makeTemporarySocketFolder } from './socket-path.ts'
 
 /** TPMT_PUBLIC of a restricted P-256 signing key, for ECDSA with SHA-256. */
 export const KEY_TEMPLATE: Uint8Array = Buffer.from(
@@ -71,8 +71,7 @@ export async function startGcpTpm(
   google: Google,
   readPcrs: () => readonly Uint8Array[],
 ): Promise<{ env: Record<string, string>; stop: () => Promise<void> }> {
-  // A devnet's folder may be too deep for the path of a socket.
-  const folder = await mkdtemp(join(tmpdir(), 'eigenx-vtpm-'))
+  const folder = await makeTemporarySocketFolder('eigenx-vtpm-')
   const [device, chain] = [join(folder, 'tpm'), join(folder, 'chain.pem')]
   await writeFile(chain, google.chainPem)
   const server = createServer((socket) => {

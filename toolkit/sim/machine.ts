@@ -7,7 +7,7 @@
  * a cloud it always does, and the guest extends PCR 8 of its TPM instead.
  * @module
  */
-import { mkdir, writeFile } from 'node:fs/promises'
+import { mkdir, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { NITRO_TPM_VARIABLE } from '../../certs/agent/nitro-tpm.ts'
 import { readHelperAccess } from '../../policy/helper-access.ts'
@@ -17,6 +17,7 @@ import type { Cleanup } from '../../sdk/node/cleanup.ts'
 import { type AttestationAgent, startAttestationAgent } from './aa.ts'
 import type { Launch } from './certificates.ts'
 import { type Program, startProgram } from './program.ts'
+import { fitsSocket, LONGEST_SOCKET, makeTemporarySocketFolder } from './socket-path.ts'
 import type { Vendor } from './vendor.ts'
 
 export type LaunchOptions = {
@@ -31,7 +32,7 @@ export type LaunchOptions = {
   /** The host may debug the guest, and so read its memory. */
   debug?: boolean
   measurement?: Launch['measurement']
-  /** @default a path in the devnet's folder */
+  /** @default a path in the devnet's folder, if that is short enough */
   socketPath?: string
   /** The helper's loopback port; 0 picks one. @default none, or 0 with `helper_access` */
   port?: number | undefined
@@ -110,6 +111,14 @@ export async function startMachine(input: MachineInput): Promise<Machine> {
   }
 }
 
+/** The pod's own folder, or a temporary folder if the pod's is too deep for a socket. */
+async function placeSockets({ cleanup }: MachineInput, podFolder: string): Promise<string> {
+  if (fitsSocket(join(podFolder, LONGEST_SOCKET))) return podFolder
+  const folder = await makeTemporarySocketFolder('eigenx-pod-')
+  cleanup.add(() => rm(folder, { recursive: true, force: true }))
+  return folder
+}
+
 async function startPod(
   input: MachineInput,
   options: LaunchOptions & { flags: readonly string[] },
@@ -120,7 +129,7 @@ async function startPod(
   const initdataPath = join(folder, 'initdata')
   // In the encoding of the annotation and of /run/peerpod/initdata.
   await writeFile(initdataPath, encodeInitdata(options.initdata.toml))
-  const socketPath = options.socketPath ?? join(folder, 'eigenx.sock')
+  const socketPath = options.socketPath ?? join(await placeSockets(input, folder), 'eigenx.sock')
   const helper = startProgram({
     name: 'helper',
     command: process.execPath,

@@ -3,8 +3,7 @@
  * @module
  */
 import { once } from 'node:events'
-import { mkdtemp, rm } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
+import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { createAppServer } from '../../helper/http.ts'
 import { createIdentityCache } from '../../helper/identity/cache.ts'
@@ -19,6 +18,7 @@ import { hashEnvironment } from '../../sdk/crypto/environment-claim.ts'
 import { startMcl } from '../../sdk/crypto/mcl.ts'
 import { configInvalid, EigenxError } from '../../sdk/errors.ts'
 import { VERSION } from '../../sdk/version.ts'
+import { makeTemporarySocketFolder } from './socket-path.ts'
 import type { TestHelper, TestHelperOptions } from './testing-types.ts'
 
 /** Users keep snapshots of the derived keys in their tests, so these two values never change. */
@@ -52,7 +52,7 @@ export async function startTestHelper(options: TestHelperOptions): Promise<TestH
       }),
     )
   const [socket, loopback] = [serve('socket'), serve('loopback')]
-  const folder = await mkdtemp(join(tmpdir(), 'eigenx-test-'))
+  const folder = await makeTemporarySocketFolder('eigenx-test-')
   const endpoint = join(folder, 'eigenx.sock')
   const stop = async (): Promise<void> => {
     identityCache.stop()
