@@ -60,7 +60,8 @@ export const MANAGER_API: Api = {
         422: { description: 'JSON without the two keys.', content: TEXT },
         500: { description: 'Internal error.', content: json(Failure) },
         503: {
-          description: 'Too few operators responded; the codes say why.',
+          description:
+            'Too few operators responded, or the manager’s queue is at its limit. Retry after the seconds in `Retry-After`.',
           content: json(Failure),
         },
       },

@@ -18,6 +18,8 @@ import { DELEGATE_TYPES, delegateDomain, type SignedDelegation } from '../../sdk
 import { encryptOaep, parseRsaPublicKeyDer } from '../../sdk/wire/rsa-oaep.ts'
 import { within } from '../../sdk/within.ts'
 import { DelegateBody, MANAGER_API } from './api.ts'
+import type { FailureLog } from './failure-log.ts'
+import { RETRY_AFTER_SECONDS } from './queue.ts'
 import type { Delegator, Secret } from './round.ts'
 
 /** Gateways have no timeout of their own. */
@@ -32,6 +34,7 @@ export type ManagerDeps = {
   delegators: ReadonlyMap<number, Delegator>
   /** The app's wallet, which signs the responses. */
   account: Pick<LocalAccount, 'signTypedData'>
+  logFailure: FailureLog
 }
 
 class HttpError extends Error {
@@ -80,8 +83,11 @@ export function createManagerApp(deps: ManagerDeps): Hono {
   app.notFound((c) => c.json({ error: `Route not found ${c.req.path}` }, 404))
   app.onError((thrown) => {
     const { status, message, isJson } = thrown instanceof HttpError ? thrown : toHttpError(thrown)
+    if (status >= 500) deps.logFailure('a read', thrown)
+
+    const headers = status === 503 ? { 'retry-after': String(RETRY_AFTER_SECONDS) } : {}
     return isJson
-      ? Response.json({ error: message }, { status })
+      ? Response.json({ error: message }, { status, headers })
       : new Response(message, { status, headers: { 'content-type': 'text/plain; charset=utf-8' } })
   })
   return app

@@ -1,30 +1,29 @@
 /**
  * Requests partial decryptions of a tenant's ciphertexts from the operators, and combines them.
  *
- * Requests that arrive within two milliseconds are batched, so that one proof covers them all. For
+ * A round sends one batch of `queue.ts` to every operator, and one proof covers the whole batch. For
  * a sealed request each operator encrypts its partial result to the reader, and the manager only
  * forwards it. That needs no session, so it also works with operators that accept no manager.
  * @module
  */
 import { summariseRefusals } from '../../helper/quorum/refusals.ts'
-import type { KeyTable, OperatorEndpoint } from '../../helper/quorum/types.ts'
 import { concatBytes } from '../../sdk/bytes.ts'
 import type { Address } from '../../sdk/chain/types.ts'
 import { combineDelegated, type DelegatedPartial } from '../../sdk/crypto/delegation.ts'
 import { EigenxError, type OperatorRefusal } from '../../sdk/errors.ts'
-import { MAX_DELEGATIONS, type SignedDelegation } from '../../sdk/wire/delegation.ts'
+import type { SignedDelegation } from '../../sdk/wire/delegation.ts'
 import { isSealed, OPERATOR_TIMEOUT_MS, type PartialsDeps, requestPartials } from './partials.ts'
-
-const BATCH_WINDOW_MS = 2
+import { createReadQueue } from './queue.ts'
+import type { TenantView } from './view.ts'
 
 export type DelegatorDeps = PartialsDeps & {
   /** Operators and the active key version, from the EpochLog. */
-  view: () => Promise<{ operators: readonly OperatorEndpoint[]; table: KeyTable }>
+  view: () => Promise<TenantView>
 }
 
 /** The x coordinate of K·sk, or the operators' concatenated ciphertexts for the reader. */
 export type Secret = { x: Uint8Array } | { sealed: Uint8Array }
-/** @throws EigenxError of the operators, QUORUM_NOT_REACHED */
+/** @throws EigenxError of the operators, QUORUM_NOT_REACHED, OVERLOADED */
 export type Delegator = (request: SignedDelegation) => Promise<Secret>
 
 type PendingRequest = {
@@ -37,20 +36,20 @@ type PendingRequest = {
 }
 
 export function createDelegator(deps: DelegatorDeps): Delegator {
-  const queue: PendingRequest[] = []
   const slow = new Set<Address>()
-  const flush = () => {
-    while (queue.length > 0) {
-      const batch = queue.splice(0, MAX_DELEGATIONS)
-      runRound(deps, batch, slow).catch((error) => {
-        for (const { reject } of batch) reject(error)
-      })
-    }
-  }
+  const startRound = (batch: readonly PendingRequest[]): Promise<void> =>
+    new Promise((close) => {
+      runRound(deps, batch, slow, close)
+        .catch((error: unknown) => {
+          for (const { reject } of batch) reject(error)
+        })
+        .then(close, close)
+    })
+  const enqueue = createReadQueue(startRound)
+
   return (request) =>
     new Promise((resolve, reject) => {
-      queue.push({ request, parts: [], refusals: [], resolve, reject, isDone: false })
-      if (queue.length === 1) setTimeout(flush, BATCH_WINDOW_MS)
+      enqueue({ request, parts: [], refusals: [], resolve, reject, isDone: false })
     })
 }
 
@@ -58,41 +57,53 @@ export function createDelegator(deps: DelegatorDeps): Delegator {
  * Only the reader can detect an invalid sealed result, so a threshold of them may be too few. A
  * sealed request therefore waits for every operator, until the operators' timeout.
  * @param slow - Operators that missed that timeout last time. No round waits for them.
+ * @param onDecided - Called once no further response can change which requests succeed. The queue
+ *   waits only for that, so that one slow operator cannot hold it up.
  */
 async function runRound(
   deps: DelegatorDeps,
   batch: readonly PendingRequest[],
   slow: Set<Address>,
+  onDecided: () => void,
 ): Promise<void> {
   const { operators, table } = await deps.view()
   const { threshold } = table
   const outstanding = new Set(operators.map(({ address }) => address))
   let isLate = false
+
+  const isDecided = ({ parts }: PendingRequest): boolean =>
+    parts.length >= threshold || parts.length + outstanding.size < threshold
   const settleComplete = (): void => {
     const awaitsOthers = !isLate && [...outstanding].some((address) => !slow.has(address))
     for (const pending of batch)
       if (pending.parts.length >= threshold && !(awaitsOthers && isSealed(pending.request)))
         settle(pending, threshold)
   }
+
   const timer = setTimeout(() => {
     isLate = true
     for (const address of outstanding) slow.add(address)
     settleComplete()
   }, OPERATOR_TIMEOUT_MS).unref()
+
   await Promise.all(
     operators.map(async (operator) => {
       const parts = await requestPartials(deps, operator, batch, table)
       outstanding.delete(operator.address)
       if (!isLate) slow.delete(operator.address)
+
       for (const [i, pending] of batch.entries()) {
         const part = parts[i]
         if (part instanceof Uint8Array)
           pending.parts.push({ operator: operator.address, partial: part })
         else if (part !== undefined) pending.refusals.push(part)
       }
+
       settleComplete()
+      if (batch.every(isDecided)) onDecided()
     }),
   ).finally(() => clearTimeout(timer))
+
   for (const pending of batch) settle(pending, threshold)
 }
 

@@ -1,5 +1,4 @@
 /** Connects the manager to its pod's helper and the network, and runs it until a signal. @module */
-import { createQuorumViewer } from '../../helper/quorum/read-chain.ts'
 import { createHelperTransport } from '../../sdk/client/transport.ts'
 import { requestBytes } from '../../sdk/http/node-http.ts'
 import type { Output } from '../../sdk/node/command-line.ts'
@@ -24,7 +23,6 @@ export async function runManager(
     port,
     helper: createHelperTransport(undefined),
     exchange: requestBytes,
-    viewer: createQuorumViewer,
     log: io.err,
   })
   io.out(`Listening on port ${manager.port}. Answers are signed by ${manager.signer}.`)

@@ -6,13 +6,14 @@
  * gateway calls it as it would call nox-kms.
  * @module
  */
+import { once } from 'node:events'
+import type { Server } from 'node:http'
 import { createAdaptorServer } from '@hono/node-server'
 import * as z from 'zod'
 import { configIn } from '../../helper/config/initdata-file.ts'
 import { asHttpServer } from '../../helper/http.ts'
 import { createRequestKey } from '../../helper/identity/request-key.ts'
 import type { createQuorumViewer } from '../../helper/quorum/read-chain.ts'
-import type { QuorumView } from '../../helper/quorum/types.ts'
 import { parseInitdata } from '../../policy/initdata/parse.ts'
 import { tryJson, utf8ToBytes } from '../../sdk/bytes.ts'
 import type { Address } from '../../sdk/chain/types.ts'
@@ -20,19 +21,21 @@ import { createClient } from '../../sdk/client/client.ts'
 import { parseProblem, unexpected } from '../../sdk/client/problem.ts'
 import type { Transport } from '../../sdk/client/types.ts'
 import { startSecp256k1 } from '../../sdk/crypto/secp256k1-mcl.ts'
-import { configInvalid, EigenxError } from '../../sdk/errors.ts'
+import { configInvalid } from '../../sdk/errors.ts'
 import type { HttpExchange } from '../../sdk/http/node-http.ts'
 import type { Domain } from '../../sdk/protocol/types.ts'
 import { toViemAccount } from '../../sdk/viem.ts'
 import { parseSecretsRequest } from '../../sdk/wire/secrets.ts'
 import { createManagerApp } from './app.ts'
+import { createFailureLog } from './failure-log.ts'
 import { createDelegator, type DelegatorDeps } from './round.ts'
 import { createSessions, type SessionRequest } from './sessions.ts'
+import { createTenantViewer, pollView } from './view.ts'
 
 /** The helper may still be waiting for its operators. */
 const HELPER_TIMEOUT_MS = 60_000
-/** Operators serve the previous key version for much longer than this. */
-const VIEW_POLL_MS = 30_000
+/** Each waiting read holds a connection, and a read beyond the queue needs one for its 503. */
+const MAX_CONNECTIONS_PER_TENANT = 1024
 const SessionResponse = z.object({ request: z.string() })
 
 export type ManagerOptions = {
@@ -42,8 +45,9 @@ export type ManagerOptions = {
   /** Connects to the pod's helper. */
   helper: Transport
   exchange: HttpExchange
-  viewer: typeof createQuorumViewer
-  /** Reports operators that sent an invalid response. */
+  /** @default follows the chain through the providers of the pod's eigenx.toml */
+  viewer?: typeof createQuorumViewer
+  /** Reports failed polls, sessions and reads, and operators that sent an invalid response. */
   log: (text: string) => void
 }
 
@@ -54,43 +58,58 @@ export type RunningManager = {
   stop: () => void
 }
 
-/** @throws EigenxError of the helper; CONFIG_INVALID where the port cannot be opened */
+/**
+ * @throws EigenxError of the helper; CONFIG_INVALID if the pod's eigenx.toml can never serve, or the
+ *   port cannot be opened
+ */
 export async function startManager(options: ManagerOptions): Promise<RunningManager> {
-  const { tenants: platforms, port, helper, exchange, viewer, log } = options
+  const { tenants, helper, exchange, viewer = createTenantViewer, log } = options
+  const logFailure = createFailureLog(log, () => performance.now())
+  const onFaultyOperator: DelegatorDeps['onFaultyOperator'] = ({ operator, message }) =>
+    log(`operator ${operator} ${message}`)
   await startSecp256k1()
+
   const account = await toViemAccount(createClient({ transport: helper }))
   const attest = () => requestSession(helper)
-  const sessions = createSessions({ exchange, attest, now: Date.now })
+  const sessions = createSessions({ exchange, attest, now: Date.now, logFailure })
   const { ccInitData } = parseSecretsRequest((await sessions.evidence()).body)
   const config = configIn(parseInitdata(ccInitData), 'the helper')
-  const followed = platforms.map((delegation) => ({
-    ...delegation,
-    ...pollView(viewer(config, { memory: {}, delegation })),
-  }))
-  const delegators = followed.map(({ chainId, contract, view }) => {
-    const onFaultyOperator: DelegatorDeps['onFaultyOperator'] = ({ operator, message }) =>
-      log(`operator ${operator} ${message}`)
+
+  const polling = new AbortController()
+  const { signal } = polling
+  const delegators = tenants.map((delegation) => {
+    const { chainId, contract } = delegation
+    const view = pollView(
+      viewer(config, { memory: {}, delegation }),
+      (error) => logFailure(`polling the EpochLog of tenant ${chainId}:${contract}`, error),
+      signal,
+    )
     const deps = { exchange, chainId, contract, view, sessions, onFaultyOperator }
     return [chainId, createDelegator(deps)] as const
   })
-  const { fetch } = createManagerApp({ delegators: new Map(delegators), account })
+
+  const { fetch } = createManagerApp({ delegators: new Map(delegators), account, logFailure })
   const server = asHttpServer(createAdaptorServer({ fetch, overrideGlobalObjects: false }))
-  const stop = () => {
-    for (const { end } of followed) end()
+  server.maxConnections = MAX_CONNECTIONS_PER_TENANT * tenants.length
+  const stop = (): void => {
+    polling.abort()
     server.close()
     server.closeAllConnections()
   }
-  return await new Promise((resolve, reject) => {
-    server.once('error', (cause) => {
-      stop()
-      reject(configInvalid('port', `port ${port} cannot be opened`, { cause }))
-    })
-    server.listen(port, () => {
-      const address = server.address()
-      const opened = typeof address === 'object' && address !== null ? address.port : port
-      resolve({ port: opened, signer: account.address, stop })
-    })
-  })
+
+  try {
+    return { port: await listen(server, options.port), signer: account.address, stop }
+  } catch (cause) {
+    stop()
+    throw configInvalid('port', `port ${options.port} cannot be opened`, { cause })
+  }
+}
+
+/** @returns The port that was opened. */
+async function listen(server: Server, port: number): Promise<number> {
+  await once(server.listen(port), 'listening')
+  const address = server.address()
+  return typeof address === 'object' && address !== null ? address.port : port
 }
 
 async function requestSession(helper: Transport): Promise<SessionRequest> {
@@ -104,29 +123,4 @@ async function requestSession(helper: Transport): Promise<SessionRequest> {
   const response = SessionResponse.safeParse(tryJson(body)).data
   if (response === undefined) throw unexpected('no request')
   return { body: utf8ToBytes(response.request), unwrap: open }
-}
-
-/** Polls the view. After a failed poll, the last good view stays in use. */
-function pollView(read: () => Promise<QuorumView>) {
-  const poll = async () => {
-    const { operators, tables, attestationTime } = await read()
-    const table = tables.find(({ version }) => version === attestationTime)
-    if (table !== undefined) return { operators, table }
-    throw new EigenxError('KEY_NOT_READY', 'the operators have no key for this tenant', {})
-  }
-  let current = poll()
-  current.catch(() => undefined)
-  const timer = setInterval(() => {
-    const next = poll()
-    next.then(
-      () => {
-        current = next
-      },
-      () => {
-        current = current.catch(() => next)
-        current.catch(() => undefined)
-      },
-    )
-  }, VIEW_POLL_MS)
-  return { view: () => current, end: () => clearInterval(timer) }
 }

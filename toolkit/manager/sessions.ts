@@ -11,11 +11,14 @@ import type { Address } from '../../sdk/chain/types.ts'
 import { EigenxError, isEigenxError } from '../../sdk/errors.ts'
 import type { HttpExchange } from '../../sdk/http/node-http.ts'
 import { SESSION_PATH, sessionIdOf } from '../../sdk/wire/delegation.ts'
+import type { FailureLog } from './failure-log.ts'
 
 const SESSION_TIMEOUT_MS = 8_000
 /** Operators accept evidence whose block is at most ten minutes old. */
 const EVIDENCE_TTL_MS = 240_000
 const RENEW_BEFORE_MS = 60_000
+/** How long an operator counts as serving only sealed requests, once it has said so. */
+const SEALED_ONLY_MS = 120_000
 
 const SessionResponse = z.object({ expires: z.int(), key: z.string() })
 
@@ -39,10 +42,14 @@ export type SessionsDeps = {
   attest: () => Promise<SessionRequest>
   /** Unix milliseconds. */
   now: () => number
+  logFailure: FailureLog
 }
 
-export function createSessions({ exchange, attest, now }: SessionsDeps): Sessions {
-  const open = new Map<Address, { untilMs: number; session: ReturnType<Sessions['of']> }>()
+type Lease = { session: Session | undefined; expiresMs: number }
+
+export function createSessions({ exchange, attest, now, logFailure }: SessionsDeps): Sessions {
+  const leases = new Map<Address, Lease>()
+  const renewals = new Map<Address, Promise<Lease>>()
   let evidence: { madeMs: number; request: Promise<SessionRequest> } | undefined
   const request = () => {
     if (evidence === undefined || now() > evidence.madeMs + EVIDENCE_TTL_MS) {
@@ -54,7 +61,7 @@ export function createSessions({ exchange, attest, now }: SessionsDeps): Session
     }
     return evidence.request
   }
-  const openSession: Sessions['of'] = async ({ address, url }) => {
+  const openSession = async ({ address, url }: OperatorEndpoint): Promise<Lease> => {
     const { body, unwrap } = await request().catch((error: unknown) => {
       // Not the operator's fault.
       throw noSession(
@@ -72,29 +79,39 @@ export function createSessions({ exchange, attest, now }: SessionsDeps): Session
     })
     if (response.status !== 200) {
       const { code, message } = explainRefusal(address, response)
-      if (code === 'METHOD_DISABLED') return undefined
-      throw noSession(message)
+      if (code !== 'METHOD_DISABLED') throw noSession(`${message} (${code})`)
+      const advice = 'The operator serves only sealed reads; check managers in its operator.toml.'
+      logFailure(describeSession(address), noSession(`${message} ${advice}`))
+      return { session: undefined, expiresMs: now() + SEALED_ONLY_MS }
     }
     const opened = SessionResponse.parse(tryJson(response.body))
     const key = unwrap(parseHex(opened.key) ?? new Uint8Array())
-    const known = open.get(address)
-    if (known !== undefined) known.untilMs = 1000 * opened.expires - RENEW_BEFORE_MS
-    return { id: sessionIdOf(key), key }
+    return { session: { id: sessionIdOf(key), key }, expiresMs: 1000 * opened.expires }
+  }
+  const renew = (operator: OperatorEndpoint): Promise<Lease> => {
+    const { address } = operator
+    const renewal = openSession(operator).finally(() => renewals.delete(address))
+    renewals.set(address, renewal)
+    renewal.then(
+      (lease) => leases.set(address, lease),
+      (error: unknown) => logFailure(describeSession(address), error),
+    )
+    return renewal
   }
   return {
     evidence: request,
-    of: (operator) => {
-      const { address } = operator
-      const known = open.get(address)
-      if (known !== undefined && now() < known.untilMs) return known.session
-      const session = openSession(operator)
-      open.set(address, { untilMs: now() + RENEW_BEFORE_MS, session })
-      session.catch(() => open.delete(address))
-      return session
+    of: async (operator) => {
+      const { session, expiresMs = 0 } = leases.get(operator.address) ?? {}
+      if (now() < expiresMs - RENEW_BEFORE_MS) return session
+      // New evidence needs a new RSA key, which can take longer than a read may wait.
+      const renewal = renewals.get(operator.address) ?? renew(operator)
+      return now() < expiresMs ? session : (await renewal).session
     },
-    forget: (operator) => void open.delete(operator),
+    forget: (operator) => void leases.delete(operator),
   }
 }
+
+const describeSession = (operator: Address): string => `the session with operator ${operator}`
 
 const noSession = (reason: string): EigenxError<'PEER_UNAUTHENTICATED'> =>
   new EigenxError('PEER_UNAUTHENTICATED', `no session: ${reason}`, { reason: 'session' })

@@ -4,12 +4,16 @@
  */
 import { createServer } from 'node:http'
 import type { Hono } from 'hono'
-import { recoverTypedDataAddress } from 'viem'
+import { type LocalAccount, recoverTypedDataAddress } from 'viem'
 import { privateKeyToAccount } from 'viem/accounts'
 import { type Hex, toHex } from '../../../sdk/bytes.ts'
 import type { Address } from '../../../sdk/chain/types.ts'
 import type { Delegable } from '../../../sdk/delegation.ts'
-import { DELEGATE_TYPES, delegateDomain } from '../../../sdk/wire/delegation.ts'
+import {
+  DELEGATE_TYPES,
+  delegateDomain,
+  type SignedDelegation,
+} from '../../../sdk/wire/delegation.ts'
 import nox from '../../vectors/nox/delegate.json' with { type: 'json' }
 
 const { chainId } = nox
@@ -59,12 +63,7 @@ export async function startGateway(
     if (reader !== payload.userAddress || data === undefined) throw new Error('no access')
     const { ephemeralPubKey, iv, ciphertext } = data
     const keys = { ephemeralPubKey, targetPubKey: payload.encryptionPubKey }
-    const signed = await gateway.signTypedData({
-      domain: delegateDomain(chainId),
-      types: DELEGATE_TYPES,
-      primaryType: 'DelegateAuthorization',
-      message: keys,
-    })
+    const { authorization: signed } = await signRead(gateway, chainId, keys)
     const delegated = await manager.request(`/v0/delegate?chain_id=${chainId}&salt=${salt}`, {
       method: 'POST',
       headers: { 'content-type': 'application/json', authorization: `Bearer ${signed}` },
@@ -102,6 +101,32 @@ export async function startGateway(
       server.closeAllConnections()
     },
   }
+}
+
+export async function signRead(
+  signer: Pick<LocalAccount, 'signTypedData'>,
+  chain: number,
+  keys: Omit<SignedDelegation, 'authorization'>,
+): Promise<SignedDelegation> {
+  const authorization = await signer.signTypedData({
+    domain: delegateDomain(chain),
+    types: DELEGATE_TYPES,
+    primaryType: 'DelegateAuthorization',
+    message: keys,
+  })
+  return { ...keys, authorization }
+}
+
+export function postRead(
+  managerUrl: string,
+  chain: number,
+  { authorization, ...keys }: SignedDelegation,
+): Promise<Response> {
+  return fetch(`${managerUrl}/v0/delegate?chain_id=${chain}&salt=${nox.salt}`, {
+    method: 'POST',
+    headers: { 'content-type': 'application/json', authorization: `Bearer ${authorization}` },
+    body: JSON.stringify(keys),
+  })
 }
 
 /** Names a value of the type uint256. */

@@ -165,6 +165,7 @@ export async function createNoxWorld(secret = BigInt(nox.eccPrivateKey)) {
       unwrap: (ciphertext) => decryptOaep(rsa.privateKey, ciphertext),
     }),
     now,
+    logFailure: () => undefined,
   })
   const table = {
     version: VERSION,
@@ -186,7 +187,11 @@ export async function createNoxWorld(secret = BigInt(nox.eccPrivateKey)) {
     onFaultyOperator: (refusal) => void liars.push(refusal),
   })
   const account = privateKeyToAccount(nox.walletKey as Hex)
-  const app = createManagerApp({ delegators: new Map([[nox.chainId, delegator]]), account })
+  const app = createManagerApp({
+    delegators: new Map([[nox.chainId, delegator]]),
+    account,
+    logFailure: () => undefined,
+  })
   return {
     ...sharing,
     state,

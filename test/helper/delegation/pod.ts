@@ -1,15 +1,16 @@
 /** A pod with a real helper before simulated hardware, for whoever asks it as an app does. */
-import { parseAgentEvidence } from '../../../certs/agent/evidence.ts'
+import { vi } from 'vitest'
 import { parseEigenxToml } from '../../../helper/config/eigenx-toml.ts'
-import { type AppIdentity, buildAttestedRequest } from '../../../helper/identity/identity.ts'
+import type { AppIdentity } from '../../../helper/identity/identity.ts'
+import { requestSession } from '../../../helper/identity/obtain.ts'
+import * as chain from '../../../helper/quorum/read-chain.ts'
+import type { QuorumView } from '../../../helper/quorum/types.ts'
 import { createHelperApp } from '../../../helper/socket/app.ts'
 import { parseInitdata } from '../../../policy/initdata/parse.ts'
-import { utf8ToBytes } from '../../../sdk/bytes.ts'
 import type { Hash32 } from '../../../sdk/chain/types.ts'
 import { REQUEST_HEADER } from '../../../sdk/client/endpoint.ts'
 import type { Transport } from '../../../sdk/client/types.ts'
-import { SESSION_LABEL } from '../../../sdk/wire/limits.ts'
-import { parseRsaPublicKeyPem } from '../../../sdk/wire/rsa-oaep.ts'
+import { startAttestationAgent } from '../../../toolkit/sim/aa.ts'
 import type { SnpAuthority } from '../../kit/evidence/snp.ts'
 import { annotated, makeInitdata } from '../../kms/kit.ts'
 import { makeCluster } from '../kit.ts'
@@ -21,32 +22,32 @@ export type PodInput = {
   toml: string
   /** Hash of a recent block. */
   freshness: Hash32
+  /** What the host set at the launch. @default the digest of the pod's initdata */
+  hostData?: Uint8Array
 }
 
-/** As `requestSession` of the helper makes it, whose agent and chain are not here. */
-export async function requestSession(
-  { authority, toml, freshness }: PodInput,
-  publicPem: Uint8Array,
-): Promise<string> {
+/** Runs the helper's `requestSession`, with stand-ins for the Attestation Agent and the chain. */
+export async function attestSession(input: PodInput, publicPem: Uint8Array): Promise<string> {
+  const { authority, toml, freshness } = input
   const initdata = parseInitdata(annotated(makeInitdata(undefined, { 'eigenx.toml': toml })))
-  const hostData = initdata.digest.slice(0, 32)
-  const evidence = {
-    teeName: async () => 'snp',
-    collect: async (reportData: Uint8Array) =>
-      parseAgentEvidence((await authority.issue({ reportData, hostData })).aaJson()),
+  const { hostData = initdata.digest.slice(0, 32) } = input
+
+  const agent = await startAttestationAgent({
+    getEvidence: async (reportData) => (await authority.issue({ reportData, hostData })).aaJson(),
+  })
+  const parsed = parseEigenxToml(toml)
+  const config = { ...parsed, attestation: { ...parsed.attestation, aaUrl: agent.url } }
+
+  const view = { attestationTime: 0, freshness: { number: 1n, hash: freshness, timestamp: 1 } }
+  const viewer = vi
+    .spyOn(chain, 'createQuorumViewer')
+    .mockReturnValueOnce(async () => view as QuorumView)
+  try {
+    return await requestSession({ config, initdata, path: 'initdata', copies: [] }, publicPem)
+  } finally {
+    viewer.mockRestore()
+    await agent.stop()
   }
-  const { body } = await buildAttestedRequest(
-    { evidence },
-    {
-      config: parseEigenxToml(toml),
-      initdata,
-      key: { publicPem, publicSpki: parseRsaPublicKeyPem(publicPem).spkiDer },
-      view: { attestationTime: 0, freshness: { number: 1n, hash: freshness, timestamp: 1 } },
-      platform: 'snp',
-      extraData: utf8ToBytes(SESSION_LABEL),
-    },
-  )
-  return body
 }
 
 export function helperOf(input: PodInput): Transport {
@@ -64,7 +65,7 @@ export function helperOf(input: PodInput): Transport {
     },
     rsa: { make: () => Promise.reject(new Error('not asked for')) },
     attest: () => Promise.reject(new Error('not asked for')),
-    requestSession: (publicPem) => requestSession(input, publicPem),
+    requestSession: (publicPem) => attestSession(input, publicPem),
     version: '1',
     carrier: 'socket',
     hubRefusals: [],

@@ -90,7 +90,12 @@ function startManager(exchange: HttpExchange) {
     chainId,
     contract: CONTRACT,
     view: async () => ({ operators, table: world.table }),
-    sessions: createSessions({ exchange, attest, now: () => world.state.nowMs }),
+    sessions: createSessions({
+      exchange,
+      attest,
+      now: () => world.state.nowMs,
+      logFailure: () => undefined,
+    }),
     onFaultyOperator: ({ operator }) => void named.push(operator),
   })
   const askBatch = async () => {

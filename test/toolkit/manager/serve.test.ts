@@ -1,14 +1,24 @@
 /** The manager's process, with the helper of its pod and four operators: all but chain and sockets. */
 import { createPrivateKey } from 'node:crypto'
 import { recoverTypedDataAddress } from 'viem'
-import { expect, test } from 'vitest'
-import { concatBytes, parseHex, toBase64, toHex, utf8ToBytes } from '../../../sdk/bytes.ts'
+import { expect, onTestFinished, test, vi } from 'vitest'
+import {
+  bytesToHex,
+  concatBytes,
+  parseHex,
+  toBase64,
+  toHex,
+  utf8ToBytes,
+} from '../../../sdk/bytes.ts'
+import { EigenxError } from '../../../sdk/errors.ts'
 import { DELEGATE_TYPES, delegateDomain } from '../../../sdk/wire/delegation.ts'
 import { SESSION_LABEL } from '../../../sdk/wire/limits.ts'
 import { decryptOaep } from '../../../sdk/wire/rsa-oaep.ts'
-import { startManager } from '../../../toolkit/manager/serve.ts'
+import { type ManagerOptions, startManager } from '../../../toolkit/manager/serve.ts'
+import { gateway, postRead, signRead } from '../../helper/delegation/gateway.ts'
 import { CONTRACT, createNoxWorld, VERSION } from '../../helper/delegation/kit.ts'
-import { helperOf, requestSession } from '../../helper/delegation/pod.ts'
+import { attestSession, helperOf, type PodInput } from '../../helper/delegation/pod.ts'
+import { makeCluster } from '../../helper/kit.ts'
 import { authorityOf } from '../../kit/snp-authority.ts'
 import { APP, DOMAIN, FRESH_BLOCK, makeBody } from '../../kms/kit.ts'
 import { makeWorld, PROBLEM, post } from '../../kms/world.ts'
@@ -86,9 +96,60 @@ test('a gateway gets its secret from a manager that is configured only through i
   }
 })
 
+async function startIn(changes: Partial<PodInput>, options: Partial<ManagerOptions> = {}) {
+  const manager = await startManager({
+    tenants: [{ chainId: nox.chainId, contract: CONTRACT }],
+    port: 0,
+    helper: helperOf({ ...(await pod()), ...changes }),
+    exchange: () => Promise.reject(new Error('no operator may be contacted')),
+    log: () => undefined,
+    ...options,
+  })
+  onTestFinished(manager.stop)
+  return manager
+}
+
+const noKey = () => () => Promise.reject(new EigenxError('KEY_NOT_READY', 'no key yet', {}))
+
+test('the helper gives no session evidence if the host launched the pod with other initdata', async () => {
+  const started = startIn({ hostData: new Uint8Array(32).fill(7) }, { viewer: noKey })
+  await expect(started).rejects.toMatchObject({ code: 'INITDATA_MISMATCH' })
+})
+
+const pinned = `${toml}master_public_key = "${bytesToHex(makeCluster(1).masterPublicKey)}"\n`
+
+test.each([
+  [
+    'remove operators.bootstrap_urls',
+    `${pinned.replace(/rpc_urls.*/, '')}bootstrap_urls = ["http://127.0.0.1:1"]\n`,
+  ],
+  ['add the network’s epoch_log', pinned.replace(/epoch_log.*/, '')],
+])('a manager that could never serve does not start, and says: %s', async (edit, toml) => {
+  await expect(startIn({ toml })).rejects.toMatchObject({
+    code: 'CONFIG_INVALID',
+    hint: expect.stringContaining(edit),
+  })
+})
+
+test('a manager without a view logs why, stays live, and tells the gateway to retry', async () => {
+  const log = vi.fn()
+  const { port } = await startIn({}, { viewer: noKey, log })
+  const url = `http://127.0.0.1:${port}`
+  const keys = { ephemeralPubKey: nox.ephemeralPubKey, targetPubKey: '0x' }
+
+  const response = await postRead(url, nox.chainId, await signRead(gateway, nox.chainId, keys))
+
+  expect([response.status, response.headers.get('retry-after')]).toEqual([503, '1'])
+  expect((await fetch(`${url}/health`)).status).toBe(200)
+  expect(log.mock.calls.flat()).toEqual([
+    `polling the EpochLog of tenant ${nox.chainId}:${CONTRACT} failed: KEY_NOT_READY: no key yet`,
+    'a read failed: KEY_NOT_READY: no key yet',
+  ])
+})
+
 test('the manager’s session evidence is refused as a key request', async () => {
   const world = await makeWorld()
-  const request = JSON.parse(await requestSession(await pod(), world.rsa.pem))
+  const request = JSON.parse(await attestSession(await pod(), world.rsa.pem))
   const answer = await post(world, '/secrets', request, PROBLEM)
   expect(await answer.json()).toMatchObject({ code: 'REQUEST_INVALID' })
   const { extra_data: _, ...other } = request
