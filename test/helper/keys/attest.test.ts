@@ -207,3 +207,9 @@ test('an attestation states the source of the mnemonic, and nobody can change th
   ])
     expect(() => read({ ...imported, environment: forged })).toThrow('is not signed by this app')
 })
+
+test('no attestation is signed if the host launched the pod with other initdata', async () => {
+  const digest = pod.initdata.digest.map((byte) => byte ^ 1)
+  const attest = createAttester({ ...pod, initdata: { ...pod.initdata, digest } }, sources.snp)
+  await expect(attest(identity, data)).rejects.toMatchObject({ code: 'INITDATA_MISMATCH' })
+})
