@@ -46,6 +46,7 @@ import {
 import { startManager } from '../../toolkit/manager/serve.ts'
 import { type AttestationAgent, startAttestationAgent } from '../../toolkit/sim/aa.ts'
 import {
+  changeApp,
   createApp,
   type Devnet,
   deployDevnet,
@@ -538,7 +539,9 @@ describe('four operators', () => {
     await mkdir(release)
     await writeFile(
       join(release, 'initdata.toml'),
-      makeInitdata(undefined, { 'eigenx.toml': managerToml() }),
+      makeInitdata(undefined, {
+        'eigenx.toml': `${managerToml()}app_controller = "${devnet.appController}"\n`,
+      }),
     )
     const place = [release, `${devnet.chainId}:${devnet.platform}`]
     const run = (command: string, ...more: string[]) =>
@@ -562,6 +565,15 @@ describe('four operators', () => {
     expect((await run('publish', '--key-file', owner)).out.join()).toMatch(/^sent/)
     await finalise(anvil.url)
     expect((await run('check')).code).toBe(0)
+
+    await changeApp(devnet, app, 'stopApp')
+    const stopped = await run('check')
+    await changeApp(devnet, app, 'startApp')
+    await finalise(anvil.url)
+    expect(stopped.code).toBe(1)
+    expect(stopped.out).toContain(
+      `NO   the manager’s app ${app} is started: it is STOPPED on chain`,
+    )
 
     await setPlatform(devnet.platform, `0x02${'11'.repeat(32)}`)
     expect((await publish()).err.join()).toContain('names another key')

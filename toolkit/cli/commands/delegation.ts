@@ -75,7 +75,7 @@ export function addDelegationCommands(program: Command, { io, exit }: Context): 
     .addHelpText(
       'after',
       help(
-        'Exit code 1 if decryption would fail: another key in the contract, no gateway, or too few operators.',
+        'Exit code 1 if decryption would fail: another key in the contract, no gateway, too few operators, or a manager whose app is not started or whose eigenx.toml cannot serve. It does not contact the manager’s pod.',
         '$ eigenx-tee delegation check release/ 421614:0x… --rpc https://… https://…',
       ),
     )
