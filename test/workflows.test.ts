@@ -53,6 +53,7 @@ function runCi(tiers: string[], failing = 'nothing') {
     `[ ${failing} != install ] || exit 8\necho "> install"`,
   )
   writeFileSync(join(folder, '.ci/install-generators'), 'echo "> generators"')
+  writeFileSync(join(folder, '.ci/as-user'), 'echo "> as another user: $1"')
   const npm = `#!/bin/sh\ncase $EIGENX_TEE_TEST_NODE in /opt/*) on='on the new Node' ;; esac\necho ">" $EIGENX_TEE_TEST_TIERS $1 $2 $on\n[ "$2" != ${failing} ] || exit 7\n`
   writeFileSync(join(folder, 'npm'), npm, { mode: 0o700 })
   const env = { PATH: `${folder}:/usr/bin:/bin` }
@@ -69,6 +70,7 @@ test('.ci/run without arguments runs every tier but the extended one', () => {
       'simulation run test:delegation',
       'simulation,devnet,system run test:long on the new Node',
       'unit,simulation,devnet,system run test:long',
+      'as another user: npm ci && npm test',
     ],
   })
 })
