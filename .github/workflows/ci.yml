@@ -14,10 +14,12 @@ permissions:
 
 jobs:
   quick:
-    runs-on: ubuntu-latest
+    runs-on: ${{ matrix.os }}
     timeout-minutes: 20
     strategy:
+      fail-fast: false
       matrix:
+        os: [ubuntu-latest, macos-latest]
         node: ${{ fromJSON(github.event_name == 'schedule' && '["latest"]' || '[20, 26]') }}
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1

@@ -7,6 +7,7 @@
  * @module
  */
 import type { Reporter, TestModule } from 'vitest/node'
+import { describeMissingLinux } from './linux.ts'
 import { describeMissingVectors } from './shared-vectors.ts'
 
 export class CountReporter implements Reporter {
@@ -18,6 +19,7 @@ export class CountReporter implements Reporter {
   onTestRunEnd(modules: readonly TestModule[], unhandledErrors: readonly unknown[] = []): void {
     const lines = [
       ...describeMissingVectors(),
+      ...describeMissingLinux(),
       ...modules.flatMap(failureLines),
       countLine(modules, unhandledErrors.length),
     ]

@@ -36,6 +36,7 @@ import { EIGENX_RULES } from '../../../policy/rule-sets/eigenx/rules.ts'
 import { requestDirect } from '../../../sdk/http/node-http.ts'
 import { describeSpec } from '../../boot/container-agent.ts'
 import { encode } from '../../boot/marked-agent.ts'
+import { IS_LINUX } from '../../kit/linux.ts'
 import { container, podYaml, prepare } from '../../policy/prepare/kit.ts'
 import { CONFIG } from '../../policy/prepare/volume-kit.ts'
 import { IMAGE, PROXY_IMAGE, specOf, TOKEN } from './marked-kit.ts'
@@ -409,7 +410,7 @@ describe('the relay', () => {
     expect(result.reason).not.toContain(TOKEN)
   })
 
-  it.runIf(existsSync('/proc/self'))(
+  it.runIf(IS_LINUX)(
     'removes neither the root of a running relay nor the files of a mounted root',
     () => {
       const roots = mkdtempSync(join(folder, 'roots-'))

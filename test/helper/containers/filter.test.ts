@@ -8,11 +8,12 @@ import { formatRules, IP_VERSIONS } from '../../../helper/containers/filter-rule
 import { OciSpec } from '../../../helper/containers/messages.ts'
 import { NETWORK_FILE, RELAY_FILE } from '../../../helper/containers/paths.ts'
 import { waitForGuard } from '../../../helper/containers/required.ts'
+import { IS_LINUX } from '../../kit/linux.ts'
 
 const OWN = '/proc/self/ns/net'
 /** Any other file stands for another namespace. */
 const PODNS = process.execPath
-const onLinux = it.runIf(process.platform === 'linux')
+const onLinux = it.runIf(IS_LINUX)
 
 function guardFolder(network?: string): string {
   const folder = mkdtempSync(join(tmpdir(), 'network-'))

@@ -1,5 +1,6 @@
 import { execFileSync } from 'node:child_process'
 import {
+  chmodSync,
   mkdirSync,
   mkdtempSync,
   readdirSync,
@@ -151,7 +152,9 @@ describe('a pinned mount', () => {
       writeFileSync(file, 'the next release')
       expect(readFileSync(start(), 'utf8')).toBe('released')
       rmSync(file)
-      writeFileSync(start(), 'a damaged copy')
+      const copy = start()
+      chmodSync(copy, 0o640)
+      writeFileSync(copy, 'a damaged copy')
       expect(start).toThrow('did not supply')
     },
   )

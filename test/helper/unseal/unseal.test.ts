@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process'
 import { existsSync } from 'node:fs'
-import { mkdtemp, readdir, readFile, rm, stat, symlink, writeFile } from 'node:fs/promises'
+import { chmod, mkdtemp, readdir, readFile, rm, stat, symlink, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
@@ -8,16 +8,15 @@ import { type OpenedEnvironment, openEnvCache } from '../../../helper/unseal/cac
 import { parseUnsealRequest, unseal } from '../../../helper/unseal/unseal.ts'
 import { utf8ToBytes } from '../../../sdk/bytes.ts'
 import { refusalOf } from '../../kit/errors.ts'
+import { HAS_MEMORY_FOLDER, MEMORY_FOLDER } from '../../kit/linux.ts'
 import { APP_ID } from '../kit.ts'
 
 const HASH = '00'.repeat(48)
 const CACHE = 'environment.json'
-/** Always tmpfs on Linux, also in containers. */
-const MEMORY = '/dev/shm'
 
 let folder: string
 beforeEach(async () => {
-  folder = await mkdtemp(join(MEMORY, 'eigenx-unseal-'))
+  folder = await mkdtemp(join(HAS_MEMORY_FOLDER ? MEMORY_FOLDER : tmpdir(), 'eigenx-unseal-'))
 })
 afterEach(async () => {
   await rm(folder, { recursive: true, force: true })
@@ -54,7 +53,7 @@ describe('the request on stdin', () => {
   })
 })
 
-describe('unsealing', () => {
+describe.runIf(HAS_MEMORY_FOLDER)('unsealing', () => {
   function makeDeps(cacheDir: string | undefined = folder) {
     const warnings: string[] = []
     const counts = { attested: 0 }
@@ -119,7 +118,8 @@ describe('unsealing', () => {
   })
 
   test('never uses a folder on a disk', async () => {
-    const disk = await mkdtemp(join(tmpdir(), 'eigenx-disk-'))
+    // Many distributions keep /tmp in memory.
+    const disk = await mkdtemp('/var/tmp/eigenx-disk-')
     try {
       const { ask, counts } = makeDeps(disk)
       await expect(ask({ key: 'DB' })).rejects.toMatchObject({
@@ -134,7 +134,7 @@ describe('unsealing', () => {
   })
 })
 
-describe('the cache', () => {
+describe.runIf(HAS_MEMORY_FOLDER)('the cache', () => {
   const open = (initdata = HASH) => openEnvCache({ folder, initdata, lockTimeoutMs: 200 })
   const file = () => join(folder, CACHE)
   const textOf = (values: unknown) => JSON.stringify({ initdata: HASH, appId: APP_ID, values })
@@ -163,7 +163,8 @@ describe('the cache', () => {
 
   test('a cache file that others can read, or that is a symlink, is ignored', async () => {
     const text = textOf([['A', '1']])
-    await writeFile(file(), text, { mode: 0o644 })
+    await writeFile(file(), text)
+    await chmod(file(), 0o644)
     expect(await (await open()).read()).toBeUndefined()
     await rm(file())
     const elsewhere = join(folder, 'elsewhere')
@@ -209,13 +210,12 @@ describe('the cache', () => {
   })
 
   test('a world-writable cache folder is refused', async () => {
-    const { chmod } = await import('node:fs/promises')
     await chmod(folder, 0o777)
     await expect(open()).rejects.toMatchObject({ code: 'CONFIG_INVALID' })
   })
 })
 
-test('the mnemonic is neither served to the CDH nor cached', async () => {
+test.runIf(HAS_MEMORY_FOLDER)('the mnemonic is neither served to the CDH nor cached', async () => {
   const values = new Map(Object.entries({ MNEMONIC: 'secret words', DB: 'password' }))
   const deps = {
     findInitdata: async () => [],

@@ -5,6 +5,7 @@ import { afterAll, beforeEach, describe, expect, it, vi } from 'vitest'
 import { BOUND_FOLDERS, DATA_FOLDER, describeCdi, MOUNT_POINT } from '../../../helper/volume/cdi.ts'
 import { prepareFolders } from '../../../helper/volume/folders.ts'
 import { runProgram } from '../../../helper/volume/programs.ts'
+import { IS_LINUX } from '../../kit/linux.ts'
 
 vi.mock('../../../helper/volume/programs.ts')
 vi.mock('../../../helper/containers/paths.ts', async () => {
@@ -37,7 +38,7 @@ async function prepare(beforeBind = () => {}) {
 }
 
 afterAll(clean)
-describe.runIf(fs.existsSync('/proc/self/fd'))('the folders of a volume', () => {
+describe.runIf(IS_LINUX)('the folders of a volume', () => {
   beforeEach(() => {
     clean()
     for (const path of [MOUNT_POINT, GUEST]) fs.mkdirSync(path, { recursive: true, mode: 0o700 })

@@ -1,4 +1,4 @@
-import { mkdtemp, readdir, readFile, rm, stat, symlink, writeFile } from 'node:fs/promises'
+import { chmod, mkdtemp, readdir, readFile, rm, stat, symlink, writeFile } from 'node:fs/promises'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
@@ -184,7 +184,8 @@ describe('a key file', () => {
   ])('is refused when %s, by its own name and setting, and never quoted', async (...row) => {
     const [, text, mode, message] = row
     const file = join(folder, 'key')
-    await writeFile(file, text, { mode })
+    await writeFile(file, text)
+    await chmod(file, mode)
     const refusal: unknown = await readKeyFile(file, SIGNING_KEY).catch((error: unknown) => error)
     expect(refusal).toMatchObject({
       code: 'CONFIG_INVALID',
@@ -198,7 +199,8 @@ describe('a key file', () => {
 
 it('a key file may be readable by a group of this process, as Kubernetes mounts it', async () => {
   const file = join(folder, 'mounted')
-  await writeFile(file, 'ab'.repeat(32), { mode: 0o440 })
+  await writeFile(file, 'ab'.repeat(32))
+  await chmod(file, 0o440)
   expect(toHex(await readKeyFile(file, SIGNING_KEY))).toBe(`0x${'ab'.repeat(32)}`)
 })
 

@@ -73,7 +73,8 @@ describe.each([
 
   test('replaces the inode instead of writing in place', async () => {
     const path = join(folder, 'secret')
-    await writeFile(path, 'older', { mode: 0o644 })
+    await writeFile(path, 'older')
+    await chmod(path, 0o644)
     const older = await stat(path)
     await write(path, 'newer')
     expect((await stat(path)).ino).not.toBe(older.ino)
@@ -92,7 +93,8 @@ describe.each([
 
 test('writePrivateFile follows a symlink, and replacePrivateFile replaces it', async () => {
   const [target, link] = [join(folder, 'target'), join(folder, 'link')]
-  await writeFile(target, 'older', { mode: 0o644 })
+  await writeFile(target, 'older')
+  await chmod(target, 0o644)
   await symlink('target', link)
   await writePrivateFile(link, 'newer')
   expect((await lstat(link)).isSymbolicLink()).toBe(true)

@@ -9,6 +9,7 @@ import { join } from 'node:path'
 import { PassThrough, Readable } from 'node:stream'
 import { buffer, text } from 'node:stream/consumers'
 import { afterAll, describe, expect, test } from 'vitest'
+import { IS_LINUX } from '../../kit/linux.ts'
 import { readText, storageWith } from './kit.ts'
 
 const root = await mkdtemp(join(tmpdir(), 'storage-streams-'))
@@ -98,7 +99,7 @@ test('names and map values must be text, and names must fit', async () => {
   expect(await map.get('k')).toBe('old')
 })
 
-describe.runIf(existsSync('/proc/self/fd'))('no file stays open', () => {
+describe.runIf(IS_LINUX)('no file stays open', () => {
   const openBelow = (path: string): string[] =>
     readdirSync('/proc/self/fd').filter((fd) => {
       const link = `/proc/self/fd/${fd}`

@@ -28,6 +28,7 @@ import { growDisk, lockClaim, prepareClaim } from '../../../../helper/volume/ser
 import { encodeLease, parseLease } from '../../../../helper/volume/server/lease.ts'
 import { createDiskServer, LEASE_MS, MAX_WAITING } from '../../../../helper/volume/server/serve.ts'
 import { openStore } from '../../../../helper/volume/server/store.ts'
+import { IS_LINUX } from '../../../kit/linux.ts'
 import { DISK, dial, encodeRequest, MIB, SIGNERS, signersOf } from './kit.ts'
 
 const BYTES = 16 * MIB
@@ -85,7 +86,7 @@ async function serve(name = DISK) {
 }
 
 // The server's programs are Linux's.
-describe.skipIf(process.platform !== 'linux')('a disk server', () => {
+describe.runIf(IS_LINUX)('a disk server', () => {
   it('stores each write at its offset, and is left by a silent guest', async () => {
     const { folder, server, connect, expireLease } = await serve()
     const guest = await dial(connect(), 1)
