@@ -1,5 +1,5 @@
 /** Which failures to obtain the app key can clear without a change to the pod or its release. @module */
-import { type ErrorCode, isEigenxError } from '../../sdk/errors.ts'
+import { type ErrorCode, isEigenxError, type OperatorRefusal } from '../../sdk/errors.ts'
 
 const TRANSIENT: ReadonlySet<string> = new Set<ErrorCode | 'OPERATOR_UNREACHABLE'>([
   'AGENT_UNREACHABLE',
@@ -20,11 +20,13 @@ const TRANSIENT: ReadonlySet<string> = new Set<ErrorCode | 'OPERATOR_UNREACHABLE
   'TIMEOUT',
 ])
 
+export const isTransientRefusal = ({ code }: OperatorRefusal): boolean => TRANSIENT.has(code)
+
 /** A missed quorum is transient if the operators with transient failures could complete it. */
 export function isTransient(error: unknown): boolean {
   if (isEigenxError(error, 'QUORUM_NOT_REACHED')) {
     const { needed, got, refusals } = error.details
-    return got + refusals.filter(({ code }) => TRANSIENT.has(code)).length >= needed
+    return got + refusals.filter(isTransientRefusal).length >= needed
   }
   return isEigenxError(error) && TRANSIENT.has(error.code)
 }

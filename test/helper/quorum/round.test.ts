@@ -83,7 +83,9 @@ describe('with certified shares', () => {
 
   it('valid partial keys of another master public key give no key', async () => {
     const { masterPublicKey } = makeCluster(4)
-    expect(await failure([honest, honest, honest, honest], { masterPublicKey })).toMatchObject({
+    expect(
+      await failure([honest, honest, honest, reply(502, '')], { masterPublicKey }),
+    ).toMatchObject({
       code: 'KEY_MISMATCH',
     })
   })
@@ -96,6 +98,22 @@ describe('with Go operators', () => {
     const { appKey, environment, used } = await round([go, wrongGo, go, go], GO_SET)
     expect([appKey, environment]).toEqual([cluster.appKey, ON_CHAIN])
     expect(used).not.toContain(cluster.addresses[1])
+  })
+
+  it('one wrong partial key beside one outage is transient, and names the outage', async () => {
+    const error = await failure([go, wrongGo, go, reply(502, '')], GO_SET)
+    expect(error).toMatchObject({
+      code: 'QUORUM_NOT_REACHED',
+      details: { refusals: [{ operator: cluster.addresses[3], code: 'OPERATOR_UNREACHABLE' }] },
+    })
+    expect(isTransient(error)).toBe(true)
+  })
+
+  it('one wrong partial key beside a final refusal is final, and names the refusal', async () => {
+    expect(await failure([go, wrongGo, go, reply(403, 'app not allowed')], GO_SET)).toMatchObject({
+      code: 'KEY_MISMATCH',
+      message: expect.stringContaining('APP_UNKNOWN (1)'),
+    })
   })
 
   it('two wrong partial keys of four give no key', async () => {
