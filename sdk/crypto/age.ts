@@ -4,7 +4,7 @@
  * @module
  */
 import { concatBytes } from '../bytes.ts'
-import { inputTooLarge } from '../errors.ts'
+import { inputTooLarge, isEigenxError } from '../errors.ts'
 
 /** Of a stanza: what its first line says behind its name, and its bytes. */
 export type EncryptedKey = { args: readonly string[]; body: Uint8Array }
@@ -12,6 +12,11 @@ export type EncryptedKey = { args: readonly string[]; body: Uint8Array }
 /** Ours have some 200 bytes; other recipients may stand beside them. */
 const MAX_HEADER_BYTES = 65_536
 const HEADER_END = /\n--- .*\n/
+const HEADER_FIELD = 'the header'
+
+/** Any damage to the header's last line makes the header of a large file endless. */
+export const isEndlessHeader = (error: unknown): boolean =>
+  isEigenxError(error, 'INPUT_TOO_LARGE') && error.details.field === HEADER_FIELD
 
 export async function encryptAge(
   data: ReadableStream<Uint8Array>,
@@ -62,7 +67,7 @@ function boundedHeader(): TransformStream<Uint8Array, Uint8Array> {
         controller.enqueue(header)
         header = undefined
       } else if (header.length > MAX_HEADER_BYTES)
-        throw inputTooLarge('request', 'the header', MAX_HEADER_BYTES)
+        throw inputTooLarge('request', HEADER_FIELD, MAX_HEADER_BYTES)
     },
     flush: (controller) => {
       if (header !== undefined) controller.enqueue(header)

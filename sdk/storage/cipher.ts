@@ -11,7 +11,7 @@ import { aessiv } from '@noble/ciphers/aes.js'
 import { xchacha20poly1305 } from '@noble/ciphers/chacha.js'
 import { managedNonce } from '@noble/ciphers/utils.js'
 import { toBase64Url, utf8ToBytes } from '../bytes.ts'
-import { decryptAge, encryptAge } from '../crypto/age.ts'
+import { decryptAge, encryptAge, isEndlessHeader } from '../crypto/age.ts'
 import { EigenxError, isEigenxError } from '../errors.ts'
 import { nameToBytes } from '../names.ts'
 import { type Source, toReadable } from './streams.ts'
@@ -134,6 +134,6 @@ function undecryptable(reason: string, cause?: unknown): EigenxError<'CIPHERTEXT
 }
 
 function refusalFor(cause: unknown): EigenxError {
-  if (isEigenxError(cause)) return cause
+  if (isEigenxError(cause) && !isEndlessHeader(cause)) return cause
   return undecryptable('it was modified, truncated, or written under another name or key', cause)
 }

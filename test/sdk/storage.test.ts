@@ -70,15 +70,19 @@ describe('a file', () => {
     }
   })
 
+  test('reports a large file whose header has lost its end as modified', async () => {
+    const file = await buffer(storage.encrypt('a', new Uint8Array(70_000)))
+    file.write('+', file.indexOf('\n--- ') + 1)
+    await expect(read('a', file)).rejects.toMatchObject(invalid)
+  })
+
   test('refuses an endless header after a bounded read', async () => {
     let parts = 0
     const endless = async function* () {
       yield Buffer.from('age-encryption.org/v1\n-> ')
       for (; ; parts++) yield Buffer.alloc(10_000, 'x')
     }
-    await expect(buffer(storage.decrypt('a', endless()))).rejects.toMatchObject({
-      code: 'INPUT_TOO_LARGE',
-    })
+    await expect(buffer(storage.decrypt('a', endless()))).rejects.toMatchObject(invalid)
     expect(parts).toBeLessThan(12)
   })
 
