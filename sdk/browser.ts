@@ -24,6 +24,7 @@ import { isGeneration } from './crypto/generation.ts'
 import { encryptForApp as encryptBytes } from './crypto/ibe.ts'
 import { toEvmPoints, verifyKeyProof as verifySignature } from './crypto/key-proof.ts'
 import { configInvalid, EigenxError, requestInvalid } from './errors.ts'
+import { clampTimerMs } from './http/backoff.ts'
 
 export { type Hex, toHex } from './bytes.ts'
 export { EigenxError, type ErrorCode, isEigenxError } from './errors.ts'
@@ -196,7 +197,7 @@ async function download(input: LoadMasterPublicKeyInput): Promise<string> {
     const response = await fetch(url, {
       redirect: 'error',
       credentials: 'omit',
-      signal: AbortSignal.timeout(timeoutMs),
+      signal: AbortSignal.timeout(clampTimerMs(timeoutMs)),
     })
     if (!response.ok) throw failed(response.status)
     return await readLimited(response)

@@ -8,6 +8,7 @@
 
 import { bytesToHex, tryJson, utf8ToBytes } from '../bytes.ts'
 import { readEnvironment } from '../environment.ts'
+import { clampTimerMs } from '../http/backoff.ts'
 import { isRsaAlgorithm, type KeyAlgorithm, proofKindOf } from './algorithms.ts'
 import { createContinuityCheck } from './continuity.ts'
 import { parseProblem, unexpected } from './problem.ts'
@@ -50,7 +51,7 @@ export type ClientOptions = {
   endpoint?: string | undefined
   /**
    * The time limit of each call, in milliseconds. The first call waits for attestation, and for up
-   * to 55 s through transient failures.
+   * to 55 s through transient failures. `Infinity` means almost 25 days, the longest timer.
    * @default 60000, for RSA keys 600000
    */
   timeoutMs?: number | undefined
@@ -260,7 +261,13 @@ export function createClient(options: ClientOptions = {}): Client {
     const body = JSON.stringify({ ...request, generation })
     const { signal, retry } = options
     const response = parseResponse(
-      await transport({ path: `/${name}`, body, timeoutMs, signal, retry }),
+      await transport({
+        path: `/${name}`,
+        body,
+        timeoutMs: clampTimerMs(timeoutMs),
+        signal,
+        retry,
+      }),
     )
     checkContinuity(response, generation)
     return response
@@ -379,7 +386,7 @@ function watch(
     if (known && next !== known) void notify(listener)
     known = next
     // Jitter keeps pods that started together from polling together. The timer keeps no app alive.
-    if (!isStopped) setTimeout(poll, everyMs * (0.5 + Math.random())).unref?.()
+    if (!isStopped) setTimeout(poll, clampTimerMs(everyMs * (0.5 + Math.random()))).unref?.()
   }
   void poll()
   return () => {

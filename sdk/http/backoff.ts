@@ -7,6 +7,11 @@
 export const exponentialDelayMs = (failures: number, baseMs: number, maxMs: number): number =>
   Math.min(maxMs, baseMs * 2 ** (failures - 1))
 
+/** A timer fires at once from 2^31 ms on, which is almost 25 days. This leaves room for rounding. */
+const MAX_TIMER_MS = 2_147_000_000
+
+export const clampTimerMs = (delayMs: number): number => Math.min(delayMs, MAX_TIMER_MS)
+
 export type RetryPolicy = {
   /** Including the first. */
   attempts: number

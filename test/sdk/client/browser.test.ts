@@ -96,6 +96,11 @@ describe('loadMasterPublicKey', () => {
       )
   })
 
+  test('accepts an infinite time limit', async () => {
+    const input = { url: await serve(answer(hex)), pin, timeoutMs: Number.POSITIVE_INFINITY }
+    expect(await loadMasterPublicKey(input)).toEqual(masterPublicKey)
+  })
+
   test('sends no request without a valid pin', async () => {
     let asked = 0
     const url = await serve((_, response) => {

@@ -3,7 +3,7 @@ import { createServer, type RequestListener } from 'node:http'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { inspect } from 'node:util'
-import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
+import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { createClient } from '../../../sdk/client/client.ts'
 import { HELPER_URL, parseEndpoint, SIMULATOR_ENDPOINT } from '../../../sdk/client/endpoint.ts'
 import { parseProblem } from '../../../sdk/client/problem.ts'
@@ -429,6 +429,24 @@ describe('over real sockets', () => {
       )
       const client = createClient({ endpoint, retry })
       for (let call = 0; call < 3; call++) expect((await client.version()).name).toBe('helper')
+    },
+  )
+
+  test.each([Number.POSITIVE_INFINITY, 2 ** 33])(
+    'a time of %d ms overflows no timer',
+    async (ms) => {
+      const endpoint = join(folder, `${ms}.sock`)
+      await helperAt(endpoint, version)
+      const timers = vi.spyOn(globalThis, 'setTimeout')
+      onTestFinished(() => timers.mockRestore())
+      const delays = () => timers.mock.calls.map(([, delay = 0]) => delay)
+
+      expect((await createClient({ endpoint, timeoutMs: ms }).version()).name).toBe('helper')
+      expect(Math.max(...delays())).toBeLessThan(2 ** 31)
+
+      timers.mockClear()
+      onTestFinished(createClient({ transport: answering({}) }).onChange(() => {}, ms))
+      await expect.poll(delays).toContain(2_147_000_000)
     },
   )
 
