@@ -13,6 +13,9 @@ import { pinName } from './pins.ts'
 /** A setting of the initdata, in the tree of release/plan/pod-settings.ts. */
 export type SettingPath = readonly string[]
 
+/** Gives a plain value's text in a plan. `isFlagged` is the detector's result for that value. */
+export type ShowValue = (value: string, isFlagged: boolean) => string
+
 export type Change = {
   subject:
     | 'app'
@@ -37,6 +40,8 @@ export type Change = {
   shows?: readonly SettingPath[]
   /** Of a changed initdata pin, if both sides are known: a text for each difference that no line shows. */
   otherSettings?: readonly string[]
+  /** Of a line with plain values: writes its texts for another reader. See release/plan/shown-values.ts. */
+  render?: (show: ShowValue) => Pick<Change, 'detail' | 'otherSettings'>
   /** The flag without which this change is refused. Set both fields with `needs`. */
   requires?: string
   confirmation?: Confirmation

@@ -36,6 +36,10 @@ async function ask(question: string): Promise<string | undefined> {
   return answer
 }
 
+// Some CI services give a job a terminal. TeamCity and Azure Pipelines do not set `CI`.
+// biome-ignore lint/style/noProcessEnv: a convention of CI services, and no setting of ours
+const isCi = ['CI', 'BUILD_NUMBER', 'TF_BUILD'].some((name) => process.env[name])
+
 const io: Io = {
   ...openOutput(),
   outLines: (lines) =>
@@ -61,6 +65,7 @@ const io: Io = {
   git: async (args) => (await import('./git.ts')).runGit(args),
   color: process.stdout.isTTY === true && !noColor,
   isTerminal: process.stdout.isTTY === true,
+  isUnlogged: isatty(1) && isatty(2) && !isCi,
   // A pseudo-terminal without a size reports 0.
   columns: process.stderr.columns || undefined,
   ...(isatty(0) && isatty(1) && { ask }),

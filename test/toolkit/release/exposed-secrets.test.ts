@@ -203,3 +203,24 @@ test.each([
   })
   expect((await app.run(PREPARE)).includes('also public')).toBe(isReported)
 })
+
+test.each([
+  {
+    isUnlogged: true,
+    allowPlainCredentials: true,
+    printed: ['hunter2', 'verbose'],
+    json: ['verbose'],
+  },
+  { isUnlogged: false, allowPlainCredentials: true, printed: ['verbose'], json: ['verbose'] },
+  { isUnlogged: true, allowPlainCredentials: false, printed: null, json: null },
+])('deploy gives the plan and the JSON their own values: %j', async (row) => {
+  const { isUnlogged, allowPlainCredentials, printed, json } = row
+  const { files } = checkout({
+    'pod.yaml': manifestOf({ DB_PASSWORD: 'hunter2', LEVEL: 'verbose' }),
+  })
+  const onPlan = vi.fn()
+  const options = { disclose: true, allowUnverifiable: true, allowPlainCredentials, onPlan }
+  const { publication } = await deployFiles(files, options, { isUnlogged })
+  const valuesIn = (lines: unknown) => JSON.stringify(lines).match(/hunter2|verbose/g)
+  expect([valuesIn(onPlan.mock.lastCall), valuesIn(publication?.changes)]).toEqual([printed, json])
+})

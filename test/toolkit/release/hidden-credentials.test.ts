@@ -1,12 +1,14 @@
-/** Neither the findings nor the plan print a credential in a probe's command, and disclosure needs a confirmation. */
+/** Which plain values the findings and the plan print, and which of them need a confirmation. */
 import { sha256, toHex } from 'viem'
 import { privateKeyToAddress } from 'viem/accounts'
 import { expect, test } from 'vitest'
+import { missingFlags } from '../../../toolkit/chain/changes.ts'
 import { withDisclosure } from '../../../toolkit/release/folder/disclosure.ts'
 import { readReleaseFolder } from '../../../toolkit/release/folder/folder.ts'
 import { checkPlainSecrets } from '../../../toolkit/release/folder/plain-values.ts'
 import { planUpgrade } from '../../../toolkit/release/plan/plan.ts'
 import { explainPod } from '../../../toolkit/release/plan/plan-pod.ts'
+import { showValues } from '../../../toolkit/release/plan/shown-values.ts'
 import { describePlan } from '../../../toolkit/release/publish/outcome-text.ts'
 import { checkout, readerOf } from './kit.ts'
 
@@ -75,9 +77,14 @@ async function upgrade(from: Pod, to: Pod) {
   const head = from.isPrivate ? first : withDisclosure(first, old)
   const plan = planUpgrade(head, folder)
   const content = to.isPrivate ? plan.content : withDisclosure(plan.content, folder)
+  const changes = [...explainPod({ ...plan, content }, head, [folder, old]).changes]
+  const confirmed = { allowPlainCredentials: true }
   return {
     findings,
-    plan: describePlan(explainPod({ ...plan, content }, head, [folder, old]).changes),
+    /** Without a flag, at a terminal. */
+    plan: describePlan(showValues(changes, missingFlags(changes, {}), true)),
+    log: describePlan(showValues(changes, []), confirmed),
+    terminal: describePlan(showValues(changes, [], true), confirmed),
   }
 }
 
@@ -104,8 +111,11 @@ test.each<[string, Pod]>([
       },
     },
   ],
-])('a password in %s is hidden, and needs a confirmation', async (_, pod) => {
-  const { findings, plan } = await upgrade({}, pod)
+])('a password in %s needs a confirmation, and the refusal does not print it', async (_, pod) => {
+  const { findings, plan, log, terminal } = await upgrade({}, pod)
+  expect(terminal).toContain(PASSWORD)
+  // A copy is not flagged.
+  expect(log.includes(PASSWORD)).toBe(JSON.stringify(pod).includes('$('))
   expect(findings).toMatch(/EXEC_ALLOWED.*PLAIN_CREDENTIAL/s)
   expect(plan).toContain(FLAG)
   expect(findings + plan).not.toContain(PASSWORD)
@@ -115,26 +125,61 @@ test('a further copy of a public password needs no confirmation', async () => {
   const env = [variable('REDIS_PASSWORD', PASSWORD)]
   const next = { env, ...probe('redis-cli', '-a', '$(REDIS_PASSWORD)', 'ping') }
   const { plan } = await upgrade({ container: { env } }, { container: next })
-  expect(plan).toContain('["redis-cli","-a","[looks like a credential]","ping"]  (public)')
+  expect(plan).toContain(`["redis-cli","-a","${PASSWORD}","ping"]  (public)`)
   expect(plan).not.toContain(FLAG)
 })
 
-test.each(['hunter2', 'horse"7\\battery', 'like', 'a(b+c*d9'])(
-  'a copy of the password %s is hidden',
-  async (text) => {
-    const env = [variable('DB_PASSWORD', text), variable('OTHER_PASSWORD', 'credential')]
-    const { plan } = await upgrade(
-      {},
-      { container: { env, ...probe('mysql', '-p$(DB_PASSWORD)') } },
-    )
-    expect(plan).toContain('The host may run ["mysql","-p[looks like a credential]"] at any time.')
+test.each<[string, (payee: string) => Pod, string]>([
+  ['a command', (payee) => ({ container: { command: ['/app', '--token', 'usdc', payee] } }), 'app'],
+  [
+    'a long probe',
+    (payee) => ({ container: probe('/pay', '--token', 'usdc', 'x'.repeat(200), payee) }),
+    'app.exec[0]',
+  ],
+  [
+    'a variable',
+    (payee) => ({ container: { env: [variable('TO', `db://u:${PASSWORD}@${payee}`)] } }),
+    'app.env.TO',
+  ],
+  [
+    '[public_env]',
+    (payee) => ({ settings: `[public_env]\nTO = "db://u:${PASSWORD}@${payee}"` }),
+    'TO',
+  ],
+  [
+    'another setting',
+    (payee) => ({ container: { workingDir: `/a --password=${PASSWORD} ${payee}` } }),
+    'app: working directory',
+  ],
+])(
+  'a terminal shows the edit of a flagged value in %s, and a log names the field',
+  async (_, podOf, field) => {
+    const { terminal, log } = await upgrade(podOf('our-payee'), podOf('their-payee'))
+    expect(terminal).toMatch(/our-payee.* -> .*their-payee/)
+    expect(terminal).not.toContain('To see every value')
+    expect(log.replace(/ +/g, ' ')).toContain(`${field} [looks like a credential] -> [looks like`)
+    expect(log).toMatch(/To see every value.*release diff/)
+    expect(log).not.toMatch(/payee|usdc/)
   },
 )
 
-test('a copy that overlaps an earlier match is hidden', async () => {
-  const env = [variable('DB_PASSWORD', 'testtest'), variable('LOGIN', 'test$(DB_PASSWORD)')]
-  const { plan } = await upgrade({}, { container: { env } })
-  expect(plan).toContain('app.env.LOGIN  test[looks like a credential]')
+test('a made-up password hides no other value in a log', async () => {
+  const env = [variable('CACHE_PASSWORD', 'their7payee'), variable('PAY_TO', 'their7payee')]
+  const { log } = await upgrade({}, { container: { env } })
+  expect(log).toContain('app.env.PAY_TO  their7payee')
+  expect(log).toContain('app.env.CACHE_PASSWORD  [looks like a credential]')
+})
+
+test('a refused plan prints no copy of the credential in any kind of line', async () => {
+  const env = [variable('DB_PASSWORD', PASSWORD), variable('COPY', PASSWORD)]
+  const container = { env, args: [PASSWORD], workingDir: `/${PASSWORD}`, ...probe('/a', PASSWORD) }
+  const { plan, terminal } = await upgrade(
+    {},
+    { container, settings: `[public_env]\nCOPY = "${PASSWORD}"` },
+  )
+  expect(terminal.split(PASSWORD).length - 1).toBe(7)
+  expect(plan).not.toContain(PASSWORD)
+  expect(plan).toContain(`--dry-run ${FLAG}`)
 })
 
 test('a password that is a common word hides no other change', async () => {
@@ -180,11 +225,14 @@ test.each([
     { ...withAccount(), isPrivate: true },
     { ...withAccount(probe('/check', KEY)), isPrivate: true },
   ],
-])('the key of a pinned file’s account is hidden when it %s a probe', async (_, from, to) => {
-  const { findings, plan } = await upgrade(from, to)
-  expect(plan).toContain('[looks like a credential]')
-  expect(findings + plan).not.toContain(KEY.slice(2, 34))
-})
+])(
+  'the key of a pinned file’s account stays out of a log when it %s a probe',
+  async (_, from, to) => {
+    const { findings, log: plan } = await upgrade(from, to)
+    expect(plan).toContain('[looks like a credential]')
+    expect(findings + plan).not.toContain(KEY.slice(2, 34))
+  },
+)
 
 test.each<[string, Pod, RegExp, string]>([
   [

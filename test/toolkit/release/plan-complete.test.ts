@@ -7,6 +7,7 @@ import { describeDifferences } from '../../../toolkit/release/plan/other-setting
 import { planUpgrade } from '../../../toolkit/release/plan/plan.ts'
 import { explainPod } from '../../../toolkit/release/plan/plan-pod.ts'
 import { listDifferences } from '../../../toolkit/release/plan/pod-settings.ts'
+import { showUnflagged } from '../../../toolkit/release/plan/shown-values.ts'
 import { describePlan } from '../../../toolkit/release/publish/outcome-text.ts'
 import { testProperty } from '../../kit/property.ts'
 import { readerOf } from './kit.ts'
@@ -75,7 +76,8 @@ test('a new container’s default capabilities are named only if a removed conta
       next: side === 'next' ? value : undefined,
     }))
   const added = container('b', 'next', ['CAP_KILL'])
-  const after = (had: string[]) => describeDifferences([...added, ...container('a', 'old', had)])[0]
+  const after = (had: string[]) =>
+    describeDifferences([...added, ...container('a', 'old', had)], showUnflagged)[0]
   expect(after([])).toContain('CAP_KILL')
   expect(after(['CAP_KILL'])).not.toContain('CAP_KILL')
 })
@@ -98,20 +100,33 @@ test.each([{}, { DB_PASSWORD: '' }])(
 test.each([
   ['policy.rego', '"cwd":', '"future": 1, $&', 'signer: future (none) -> 1'],
   ['policy.rego', '"destination": "/tmp"', '"future": 1, $&', 'signer: /tmp future (none) -> 1'],
-  ['policy.rego', '"LEVEL=level-0"', '"LEVEL=horse", $&', 'signer: variable changes'],
+  [
+    'policy.rego',
+    '"LEVEL=level-0"',
+    '"LEVEL=horse", $&',
+    expect.stringMatching(/^signer: variable .* -> .*LEVEL=horse/),
+  ],
   ['eigenx.toml', '[container_guard]', '$&\nfuture = 1', 'guard future (none) -> 1'],
-  ['eigenx.toml', '[chain]', '[future]\n$&', 'eigenx.toml: future changes'],
+  ['eigenx.toml', '[chain]', '[future]\n$&', 'eigenx.toml: future (none) -> {}'],
   [
     'eigenx.toml',
     '[chain]',
     '$&\nrpc_urls = ["http://127.0.0.1/horse"]',
-    'eigenx.toml: chain.rpc_urls changes',
+    'eigenx.toml: chain.rpc_urls (none) -> http://127.0.0.1/horse',
+  ],
+  [
+    'eigenx.toml',
+    '[chain]',
+    '$&\nrpc_urls = ["http://127.0.0.1/a", "http://127.0.0.1/v2/Zq7hX9wK2mB4vN8cR1tY6uP3sD5fG0aL"]',
+    'eigenx.toml: chain.rpc_urls (none) -> [looks like a credential]',
   ],
   ['cdh.toml', '', 'future = "horse"\n', 'file cdh.toml changes'],
 ])('an unknown or private value in %s at %s gets a line', async (file, old, next, line) => {
   const { initdata } = await folderOf()
   const data = { ...initdata.data, [file]: (initdata.data[file] ?? '').replace(old, next) }
-  expect(describeDifferences(listDifferences(initdata, { ...initdata, data }, []))).toEqual([line])
+  expect(
+    describeDifferences(listDifferences(initdata, { ...initdata, data }, []), showUnflagged),
+  ).toEqual([line])
 })
 
 const withProbe = (...command: string[]) => {

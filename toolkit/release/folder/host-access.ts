@@ -56,7 +56,7 @@ const KINDS: ReadonlyMap<string, string> = new Map([
 ])
 /** Warnings that are about our tools, not about the pod. */
 const UNRELATED = ['RULES_SUPERSEDED', 'MORE_FINDINGS']
-const COMMAND_LINE = /^Container \d+: The host may run .* at any time\./
+export const COMMAND_LINE = /^Container (\d+): The host may run (.*) at any time\./s
 const CONTAINER = /containers\[(\d+)\]/
 
 export function listHostAccess({ findings, analysis }: PolicyVerdict): HostAccess[] {

@@ -26,14 +26,9 @@ export type PlainValue = {
   settings: readonly SettingPath[]
   /** The value only names a secret. */
   isSealed?: boolean
-  /** Present if it looks like a credential, which no command prints: the confirmation that discloses it. */
+  /** Present if it looks like a credential: the confirmation that discloses it. */
   credential?: (typeof CREDENTIAL_ROWS)[number] | undefined
 }
-
-/** A value with what a plan may print of it. */
-export type ShownValue = PlainValue & { shown: string }
-
-export const HIDDEN = '[looks like a credential]'
 
 /** A value with the text that becomes public. */
 export type PlainText = PlainValue & { text: string; variable?: string }
@@ -51,9 +46,6 @@ const PodTexts = z.object({
     }),
   ),
 })
-
-/** Stands for a hidden copy while further secrets are replaced. No command or variable has this character. */
-const MARK = '\0'
 
 /** What 0.6.0 detected. */
 const EARLIER_NAME =
@@ -155,7 +147,7 @@ export function listPlainValues(
   initdata: Initdata,
   files: FileContents,
   named: readonly string[],
-): ShownValue[] {
+): PlainValue[] {
   const texts = listContainerTexts(initdata, files)
   const accounts = [...named, ...listAccounts(texts.map(({ text }) => text))]
   const judge = (one: PlainText): PlainValue => {
@@ -172,41 +164,7 @@ export function listPlainValues(
           withoutMnemonicLine(text),
         ),
   )
-  return hideCredentials([
-    ...texts.map(judge),
-    ...ofGuest.map(judge).filter(({ credential }) => credential),
-  ])
-}
-
-/**
- * Kubernetes expands `$(PASSWORD)`, so another value can hold a copy of a variable's credential. Only the
- * copy is hidden, unless a letter or digit follows: the password `postgres` leaves `/var/lib/postgresql` readable.
- */
-function hideCredentials(values: readonly PlainValue[]): ShownValue[] {
-  const secrets = values
-    .flatMap(({ subject, value, credential }) =>
-      subject === 'variable' && credential && value !== '' ? value : [],
-    )
-    .toSorted((a, b) => b.length - a.length)
-  return values.map((one) => {
-    if (one.credential) return { ...one, shown: HIDDEN }
-    if (one.isSealed || one.subject === 'file') return { ...one, shown: one.value }
-    const copies =
-      one.subject === 'command' ? secrets.map((text) => JSON.stringify(text).slice(1, -1)) : secrets
-    return { ...one, shown: copies.reduce(markCopies, one.value).replaceAll(MARK, HIDDEN) }
-  })
-}
-
-/** A regular expression could be too long, and its error would quote the secret. */
-function markCopies(text: string, secret: string): string {
-  const parts: string[] = []
-  let from = 0
-  for (let at = text.indexOf(secret); at >= 0; at = text.indexOf(secret, Math.max(from, at + 1))) {
-    if (/[a-z\d]/i.test(text[at + secret.length] ?? '')) continue
-    parts.push(text.slice(from, at))
-    from = at + secret.length
-  }
-  return [...parts, text.slice(from)].join(MARK)
+  return [...texts.map(judge), ...ofGuest.map(judge).filter(({ credential }) => credential)]
 }
 
 /** For a release that will be disclosed. */

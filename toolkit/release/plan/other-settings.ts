@@ -5,8 +5,8 @@
  */
 import { isDeepStrictEqual } from 'node:util'
 import { planCapabilities } from '../../../policy/prepare/capabilities.ts'
-import type { SettingPath } from '../../chain/changes.ts'
-import { findCredential } from '../../secrets/detector.ts'
+import type { SettingPath, ShowValue } from '../../chain/changes.ts'
+import { holdsCredential } from '../../secrets/detector.ts'
 import type { Difference } from './pod-settings.ts'
 
 /** By a setting's path in its mount, its container or the pod; or by the first step of that path. */
@@ -78,35 +78,34 @@ const DEFAULTS: ReadonlyMap<unknown, unknown> = new Map(
   }),
 )
 const DEFAULT_CAPABILITIES = planCapabilities({ name: '', image: '' }, false, () => {}).granted
-/** Free text, in which the detector could miss a credential. */
-const FREE_TEXT: readonly unknown[] = ['args', 'exec', 'env', 'overridden_env', 'comments', 'files']
+/** The plan lists no text of a file or a comment. */
+const UNLISTED: readonly unknown[] = ['comments', 'files']
 
 /** @returns Lines such as `db: /data becomes writable`. */
-export function describeDifferences(differences: readonly Difference[]): string[] {
+export function describeDifferences(differences: readonly Difference[], show: ShowValue): string[] {
   const { groups, others } = groupBelow('containers', withoutDefaults(differences))
   return [
     ...[...groups].flatMap(([name, own]) =>
-      describeContainer(own).map((text) => `${name}: ${text}`),
+      describeContainer(own, show).map((text) => `${name}: ${text}`),
     ),
-    ...others.map(describe),
+    ...others.map((setting) => describe(setting, show)),
   ]
 }
 
-function describeContainer(differences: readonly Difference[]): string[] {
+function describeContainer(differences: readonly Difference[], show: ShowValue): string[] {
   const { groups, others } = groupBelow('mounts', differences)
   const name = others.find(({ path }) => path[0] === 'name')
   if (name && name.next === undefined) return ['the container is removed']
-  return [
-    ...(name ? [`new container (${listNew(others, name)})`] : others.map(describe)),
-    ...[...groups].flatMap(([path, own]) => describeMount(path, own)),
-  ]
+  const mounts = [...groups].flatMap(([path, own]) => describeMount(path, own, show))
+  if (name) return [`new container (${listNew(others, name, show)})`, ...mounts]
+  return [...others.map((setting) => describe(setting, show)), ...mounts]
 }
 
-function describeMount(at: string, differences: readonly Difference[]): string[] {
+function describeMount(at: string, differences: readonly Difference[], show: ShowValue): string[] {
   const destination = differences.find(({ path }) => path[0] === 'destination')
-  if (destination === undefined) return differences.map((one) => `${at} ${describe(one)}`)
+  if (!destination) return differences.map((setting) => `${at} ${describe(setting, show)}`)
   if (destination.next === undefined) return [`${at} is no longer mounted`]
-  return [`${at} is mounted (${listNew(differences, destination)})`]
+  return [`${at} is mounted (${listNew(differences, destination, show)})`]
 }
 
 /** Groups the differences below `key` by their next step, and takes both steps from their paths. */
@@ -150,38 +149,33 @@ function isDefault({ path, old, next }: Difference): boolean {
   return isDeepStrictEqual(old ?? next, DEFAULTS.get(path.at(-1)) ?? [])
 }
 
-const listNew = (settings: readonly Difference[], name: Difference): string =>
+const listNew = (settings: readonly Difference[], name: Difference, show: ShowValue): string =>
   settings
     .filter((one) => one !== name)
     .map(
       ({ path, next }) =>
         describeSwitch(path, next)?.replace('becomes ', '') ??
-        `${labelOf(path)} ${show(path, next) ?? '…'}`,
+        `${labelOf(path)} ${showSetting(path, next, show) ?? '…'}`,
     )
     .join('; ')
 
-function describe({ path, old, next }: Difference): string {
+function describe({ path, old, next }: Difference, show: ShowValue): string {
   const switched = describeSwitch(path, next)
   if (switched !== undefined) return switched
-  const [from, to] = [show(path, old), show(path, next)]
-  if (from === undefined || to === undefined || from === to) return `${labelOf(path)} changes`
-  return `${labelOf(path)} ${describeItems({ path, old, next }) ?? `${from} -> ${to}`}`
+  const [from, to] = [old, next].map((value) => showSetting(path, value, show))
+  if (from === undefined || to === undefined) return `${labelOf(path)} changes`
+  const isWhole = from === format(path, old) && to === format(path, next)
+  return `${labelOf(path)} ${(isWhole && describeItems({ path, old, next })) || `${from} -> ${to}`}`
 }
 
 /** For a list that keeps some items in their order: only the others, as in `- CAP_KILL + CAP_LEASE`. */
 function describeItems({ path, old, next }: Difference): string | undefined {
   if (!Array.isArray(old) || !Array.isArray(next) || path[0] === 'order') return undefined
   const kept = old.filter((one) => next.includes(one))
-  if (
-    kept.length === 0 ||
-    !isDeepStrictEqual(
-      kept,
-      next.filter((one) => old.includes(one)),
-    )
-  )
-    return undefined
+  const keptInNext = next.filter((item) => old.includes(item))
+  if (kept.length === 0 || !isDeepStrictEqual(kept, keptInNext)) return undefined
   const others = (sign: string, list: readonly unknown[]): string[] =>
-    list.flatMap((one) => (kept.includes(one) ? [] : `${sign} ${show(path, one)}`))
+    list.flatMap((one) => (kept.includes(one) ? [] : `${sign} ${format(path, one)}`))
   return [...others('-', old), ...others('+', next)].join(' ')
 }
 
@@ -194,22 +188,22 @@ function labelOf(path: SettingPath): string {
   return LABELS.get(path.join('.')) ?? `${LABELS.get(first) ?? first} ${below}`.trimEnd()
 }
 
-/** @returns `undefined` for a value that the plan does not print. */
-function show(path: SettingPath, value: unknown): string | undefined {
-  const name = path.at(-1) ?? ''
+/** @returns `undefined` for a value that the plan does not list. */
+function showSetting(path: SettingPath, value: unknown, show: ShowValue): string | undefined {
+  if (value === undefined || typeof value === 'number') return format(path, value)
+  if (UNLISTED.includes(path[0])) return undefined
+  const name = path[0] === 'config' ? (path.at(-1) ?? '') : ''
+  const items = [value].flat().map(textOf)
+  const isFlagged = [...items, items.join(' ')].some((text) => holdsCredential(name, text))
+  return show(format(path, value), isFlagged)
+}
+
+const textOf = (item: unknown): string => (typeof item === 'string' ? item : JSON.stringify(item))
+
+function format(path: SettingPath, value: unknown): string {
   if (value === undefined) return '(none)'
-  if (typeof value === 'number') return value.toString(name === 'mode' ? 8 : 10)
-  if (Array.isArray(value)) {
-    const items = value.map((one) => show(path, one))
-    return items.includes(undefined) ? undefined : items.join(', ') || '(none)'
-  }
-  if (typeof value === 'object' || FREE_TEXT.includes(path[0])) return undefined
-  const text = String(value)
-  // An RPC provider's URL can have an API key in any part.
-  if (text.includes('://') || findCredential(path[0] === 'config' ? name : '', text))
-    return undefined
-  return (
-    (name === 'kind' && SOURCES.get(text)) ||
-    text.replace(/\b[0-9a-f]{56,256}([0-9a-f]{8})\b/g, '…$1')
-  )
+  if (typeof value === 'number') return value.toString(path.at(-1) === 'mode' ? 8 : 10)
+  if (Array.isArray(value)) return value.map((item) => format(path, item)).join(', ') || '(none)'
+  const source = path.at(-1) === 'kind' && SOURCES.get(value)
+  return source || textOf(value).replace(/(?<=^|@sha256:)[0-9a-f]{56,256}([0-9a-f]{8})$/, '…$1')
 }

@@ -18,18 +18,14 @@ import { pinItems } from '../../chain/pins.ts'
 import { DISCLOSED_FILES, DISCLOSURE, declaredEnv } from '../../chain/release-info.ts'
 import { findCredential } from '../../secrets/detector.ts'
 import type { Settings } from '../folder/base.ts'
-import {
-  HIDDEN,
-  listAccounts,
-  listPlainValues,
-  type PlainValue,
-  type ShownValue,
-} from '../folder/plain-values.ts'
+import { COMMAND_LINE } from '../folder/host-access.ts'
+import { listAccounts, listPlainValues, type PlainValue } from '../folder/plain-values.ts'
 import { describeDifferences } from './other-settings.ts'
 import type { Plan } from './plan.ts'
 import { compareSidecars, warnOfPlainPorts } from './plan-https.ts'
 import { listShownImages } from './plan-images.ts'
 import { listDifferences } from './pod-settings.ts'
+import { type Render, withValues } from './shown-values.ts'
 
 export const PUBLIC_MARK = '  (public)'
 
@@ -59,8 +55,9 @@ export function explainPod(
     ...[content, current].map((one) => [one?.registry, one?.imageDigest]),
   ]
   const [oldFiles, files] = [filesOf(current), filesOf(content)]
+  const releases = current ? [current, content] : [content]
   const accounts = listAccounts([
-    ...[current, content].flatMap((one) => (one ? Object.values(declaredEnv(one)) : [])),
+    ...releases.flatMap((release) => Object.values(declaredEnv(release))),
     ...[before, after].flatMap((one) => Object.values(one?.data ?? {})),
     ...[...oldFiles.values(), ...files.values()].map(String),
     // The pinned files of an undisclosed release are only in its manifest.
@@ -69,12 +66,7 @@ export function explainPod(
   const isGuarded = after !== undefined && readGuardTable(after.data) !== undefined
   const named = changes.map((change): Change => {
     const { detail, ...rest } = change
-    const credential = findPublicCredential(change, content, accounts)
-    if (credential) return { ...rest, detail: `${HIDDEN}${PUBLIC_MARK}`, ...needs(credential) }
-    if (current && findPublicCredential(change, current, accounts)) {
-      const value = content.publicEnv[change.name ?? '']
-      return { ...rest, detail: value === undefined ? HIDDEN : `${HIDDEN} -> ${value}` }
-    }
+    if (change.subject === 'variable') return explainPublicEnv(change, releases, accounts)
     // With guarded start, containers get these secrets too.
     if (isGuarded && change.subject === 'secret' && detail === 'app-only') return rest
     const name =
@@ -98,7 +90,7 @@ export function explainPod(
         : describeIncomparable(next)
   const sidecar = before || recorded || !current ? compareSidecars(before, after, recorded) : []
   const lines = [
-    ...hideHostCommands(named, after, next),
+    ...named.map((line) => explainProbe(line, after, next)),
     ...sidecar,
     ...warnOfPlainPorts(after),
     ...values,
@@ -110,26 +102,19 @@ export function explainPod(
 const filesOf = (release: ReleaseContent | undefined): FileContents =>
   parseDisclosedFiles(release?.publicEnv[DISCLOSED_FILES] ?? '') ?? new Map()
 
-/** A `host` line quotes the command of a probe or hook, which may hold a credential. */
-function hideHostCommands(
-  lines: readonly Change[],
-  { data }: Initdata,
-  values: readonly ShownValue[],
-): Change[] {
-  const hidden = new Map(
-    values.filter((one) => one.shown !== one.value).map((one) => [one.name, one.shown]),
-  )
-  const commands = (readPodPolicy(data)?.containers ?? []).flatMap(({ name, exec }) =>
-    exec.flatMap((words, index) => {
-      const shown = hidden.get(`${name}.exec[${index}]`)
-      return shown === undefined ? [] : { quoted: quoteList(words), shown }
-    }),
-  )
-  const hide = (text: string): string =>
-    commands.reduce((rest, { quoted, shown }) => rest.replaceAll(quoted, () => shown), text)
-  return lines.map((one) =>
-    one.subject === 'host' && one.detail ? { ...one, detail: hide(one.detail) } : one,
-  )
+/** A `host` line quotes only the start of a probe or hook. The reader and the detector need the whole command. */
+function explainProbe(line: Change, { data }: Initdata, values: readonly PlainValue[]): Change {
+  const [, position, quoted] = COMMAND_LINE.exec(line.detail ?? '') ?? []
+  if (line.subject !== 'host' || quoted === undefined) return line
+
+  const { name, exec = [] } = readPodPolicy(data)?.containers[Number(position) - 1] ?? {}
+  const index = exec.findIndex((words) => quoteList(words) === quoted)
+  const probe = values.find((value) => value.name === `${name}.exec[${index}]`)
+  const command = probe ? JSON.stringify(exec[index]) : quoted
+  const isFlagged = Boolean(probe ? probe.credential : findCredential('', quoted))
+  return withValues(line, (show) => ({
+    detail: `Container ${position}: The host may run ${show(command, isFlagged)} at any time.`,
+  }))
 }
 
 /** A release's own hash comes first in its pin. A further hash may be that of the release to compare with. */
@@ -142,22 +127,26 @@ function withOtherSettings(lines: readonly Change[], before: Initdata, after: In
     ...lines.flatMap(({ shows = [] }) => shows),
     ...listShownImages(before, after, lines),
   ]
-  const otherSettings = describeDifferences(listDifferences(before, after, shown))
+  const differences = listDifferences(before, after, shown)
+  const render: Render = (show) => ({ otherSettings: describeDifferences(differences, show) })
   const pin = lines.find(({ subject, name }) => subject === 'pin' && name === PIN_KEYS.initdata)
-  return lines.map((one) => (one === pin ? { ...one, otherSettings } : one))
+  return lines.map((line) => (line === pin ? withValues(line, render) : line))
 }
 
 /** A line about an entry of `[public_env]`, which every release publishes. */
-function findPublicCredential(
-  { subject, name = '' }: Change,
-  content: ReleaseContent,
+function explainPublicEnv(
+  line: Change,
+  releases: readonly ReleaseContent[],
   accounts: readonly string[],
-): PlainValue['credential'] {
+): Change {
   // What publishing adds is compressed, so parts of it look like keys by chance.
-  const publicEnv = declaredEnv(content)
-  const isOwn =
-    subject === 'variable' && Object.hasOwn(publicEnv, name) && !name.startsWith('EIGENX_TEE_')
-  return isOwn ? findCredential(name, publicEnv[name] ?? '', accounts) : undefined
+  const values = releases
+    .flatMap((release) => Object.entries(declaredEnv(release)))
+    .filter(([name]) => name === line.name && !name.startsWith('EIGENX_TEE_'))
+    .map(([name, value]) => ({ value, credential: findCredential(name, value, accounts) }))
+  if (values.length === 0) return line
+  const added = line.action === 'remove' ? undefined : values.at(-1)?.credential
+  return withValues({ ...line, ...(added && needs(added)) }, renderValues(values, Boolean(added)))
 }
 
 function findInitdata(
@@ -173,8 +162,8 @@ function findInitdata(
 }
 
 function compareValues(
-  before: readonly ShownValue[],
-  after: readonly ShownValue[],
+  before: readonly PlainValue[],
+  after: readonly PlainValue[],
   { isPublic, becomesPublic }: Record<'isPublic' | 'becomesPublic', boolean | undefined>,
 ): Change[] {
   const earlier = new Map(before.map((one) => [one.name, one]))
@@ -185,10 +174,10 @@ function compareValues(
     const isSame = old?.value === value
     // Secrets have their own lines, so a first release need not repeat them.
     if (isSealed ? isSame || before.length === 0 : isSame && !becomesPublic) return []
-    const values = (old === undefined || isSame ? [next] : [old, next]).map(show).join(' -> ')
-    const detail = isPublic && !isSealed ? `${values}${PUBLIC_MARK}` : values
+    const values = old === undefined || isSame ? [next] : [old, next]
     const shows = [...(old?.settings ?? []), ...next.settings]
-    const change: Change = { subject, action: old ? 'change' : 'add', name, detail, shows }
+    const line: Change = { subject, action: old ? 'change' : 'add', name, shows }
+    const change = withValues(line, renderValues(values, isPublic && !isSealed))
     return [isPublic && next.credential ? { ...change, ...needs(next.credential) } : change]
   })
   const removed = before.filter(({ name }) => !kept.has(name))
@@ -206,7 +195,12 @@ function compareValues(
 }
 
 /** A long value stays whole, because its end may be what has changed. */
-const show = ({ shown }: ShownValue): string => shown || '""'
+const renderValues =
+  (values: readonly Pick<PlainValue, 'value' | 'credential'>[], isPublic = false): Render =>
+  (show) => {
+    const texts = values.map(({ value, credential }) => show(value || '""', Boolean(credential)))
+    return { detail: texts.join(' -> ') + (isPublic ? PUBLIC_MARK : '') }
+  }
 
 function describeIncomparable(values: readonly PlainValue[]): Change[] {
   const names = values

@@ -6,11 +6,15 @@ import { describeView } from '../../chain/status.ts'
 import type { ExitCode } from '../../io.ts'
 import { adviseSettings } from '../../settings/advice.ts'
 import { wrap } from '../../terminal.ts'
+import { CREDENTIAL_FLAG, WITHHELD } from '../plan/shown-values.ts'
 import type { KeyService } from './key-service.ts'
 import type { Outcome } from './publish.ts'
 
 const SIGNS = { add: '+', remove: '-', change: '~', unknown: '?' } as const
 const REPEAT = 'The transactions stay on chain; run the command again to keep waiting.'
+const SEE_VALUES = 'To see every value, run this command at a terminal outside CI, with --dry-run'
+const SEE_REFUSED = `${SEE_VALUES} ${CREDENTIAL_FLAG}.`
+const SEE_WITHHELD = `${SEE_VALUES}. Once the release is published, run "eigenx-tee release diff old/ release/".`
 export const ENDINGS: Readonly<Record<Outcome['status'], readonly [ExitCode, string?]>> = {
   final: [0],
   stopped: [0],
@@ -89,6 +93,8 @@ export function describePlan(
     const start = `  ${SIGNS[action]} ${subject.padEnd(8)} `
     return wrap(start + printable(parts.join('  ')), columns, start.length)
   })
+  const advice = missing.includes(CREDENTIAL_FLAG) ? SEE_REFUSED : SEE_WITHHELD
+  if (all.some(({ detail }) => detail?.includes(WITHHELD))) lines.push(wrap(advice, columns))
   return lines.length === 0 ? 'Plan: no changes.' : [wrap(heading, columns), ...lines].join('\n')
 }
 
