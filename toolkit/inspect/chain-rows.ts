@@ -6,7 +6,7 @@ import { formatDuration } from '../chain/delay.ts'
 import { refusesUnhardenedBoot } from '../chain/pins.ts'
 import { describeTimelock, describeTransfer, formatTime } from '../chain/status.ts'
 import { type AppFacts, type Assessed, comingOf, evaluateAll, runningOf } from './releases.ts'
-import { count, type Detail, type OperatorEntry, type Row, row, rowOf } from './report.ts'
+import { count, type Detail, type OperatorEntry, type Row, row, rowOf, SERVED } from './report.ts'
 import { diffReleases } from './timeline.ts'
 import type { GuestCheck } from './unlisted-guests.ts'
 
@@ -96,14 +96,26 @@ export function releaseRow(app: AppFacts): Row {
     return row('Release', 'unknown', `${reason}.`, { required: true })
   }
   const running = runningOf(app)
-  const details = running.flatMap((one): readonly Detail[] =>
-    one === app.current ? one.runs : [['also served', `release ${one.id}`], ...one.runs],
-  )
-  const warnings = running.flatMap(({ workloads }) => workloads.flatMap((one) => one.warnings))
+  const details = running.flatMap((release): readonly Detail[] => {
+    const label = release === app.current ? SERVED.current : SERVED.other
+    return running.length === 1 ? release.runs : [[label, `release ${release.id}`], ...release.runs]
+  })
+  const warnings = listWarnings(running)
   for (const { id } of running.slice(1))
     warnings.push(`Operators still serve release ${id}, so a pod can start with its settings.`)
   const verdict = evaluateAll(running, ({ code, identity }) => worstVerdict(code, identity))
-  return rowOf('Release', verdict, { details, warnings: [...new Set(warnings)] })
+  return rowOf('Release', verdict, { details, warnings })
+}
+
+/** While several releases are served, each warning names those that it is about. */
+function listWarnings(running: readonly Assessed[]): string[] {
+  const warningsOf = ({ workloads }: Assessed): string[] =>
+    workloads.flatMap(({ warnings }) => warnings)
+  return [...new Set(running.flatMap(warningsOf))].map((warning) => {
+    const affected = running.filter((release) => warningsOf(release).includes(warning))
+    const names = affected.map(({ id }) => `release ${id}`).join(', ')
+    return running.length === 1 ? warning : `${warning} (${names})`
+  })
 }
 
 /** @param generations - The key generations in use. Every release that held one of them counts. */

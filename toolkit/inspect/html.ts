@@ -24,6 +24,7 @@ import {
   type Report,
   type ReviewEntry,
   type Row,
+  SERVED,
   summarise,
   withFirstRelease,
 } from './report.ts'
@@ -51,6 +52,8 @@ const LINE_CLASSES: ReadonlyMap<string, string> = new Map([
   ['container', 'heading'],
   ['pod', 'heading'],
   ['release', 'heading divider'],
+  [SERVED.current, 'heading divider'],
+  [SERVED.other, 'heading divider'],
 ])
 /** These lines of a release are only among the details of the Release check. */
 const BACKGROUND = ['user', 'capabilities', 'host adds variables', 'eigenx.toml', 'pin']

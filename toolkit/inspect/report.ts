@@ -19,6 +19,9 @@ const HIDDEN = /[\p{Default_Ignorable_Code_Point}\p{C}\u2800]|(?! )\p{Z}|\p{M}(?
 
 export { type Detail, type Result, worstOf }
 
+/** The labels of the details that begin a release's lines, while several releases are served. */
+export const SERVED = { current: 'current', other: 'also served' } as const
+
 export type Row = {
   name:
     | 'Operators'

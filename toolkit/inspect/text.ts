@@ -15,6 +15,7 @@ import {
   type Report,
   type ReviewEntry,
   type Row,
+  SERVED,
   summarise,
   withFirstRelease,
 } from './report.ts'
@@ -98,9 +99,18 @@ function listDetails(report: Report, { name, result, details }: Row, isBrief: bo
   const all = [...details, ...listsOf(report, name)]
   if (!isBrief || name === 'Wallet') return all
   const isRepeated = report.isStrict && report.reviews?.length && ROWS_WITH_SETTINGS.includes(name)
-  return isRepeated || result === 'passed'
-    ? uniqueLines(all.filter(([label]) => ALWAYS_SHOWN.test(label)))
-    : all
+  return isRepeated || result === 'passed' ? listAlwaysShown(all) : all
+}
+
+/** These lines lose their headings, so each names its own release while several are served. */
+function listAlwaysShown(details: readonly Detail[]): Detail[] {
+  const lines: Detail[] = []
+  let release = ''
+  for (const [label, value] of details) {
+    if (label === SERVED.current || label === SERVED.other) release = ` (${value})`
+    else if (ALWAYS_SHOWN.test(label)) lines.push([label + release, value])
+  }
+  return uniqueLines(lines)
 }
 
 function formatReview(

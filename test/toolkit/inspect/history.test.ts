@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { PIN_KEYS } from '../../../policy/judge/release.ts'
+import { releaseRow } from '../../../toolkit/inspect/chain-rows.ts'
 import { walkHistory } from '../../../toolkit/inspect/history.ts'
 import { renderReport } from '../../../toolkit/inspect/html.ts'
 import type { Report } from '../../../toolkit/inspect/report.ts'
@@ -187,3 +188,22 @@ test.each([true, false])(
     expect(await titleWith(keeping(0))).toBe('Needs review')
   },
 )
+
+test('while two releases are served, each line and warning names its release', async () => {
+  const options = { guardedStart: true, declaredPortsOnly: true }
+  const history = [
+    releaseOf([{ ports: [{ containerPort: 22 }] }], {}, { ...options, allowLogs: true }),
+    releaseOf([{ ports: [{ containerPort: 443 }] }], {}, options),
+  ]
+  const app = appOf(history)
+  const rows = [releaseRow({ ...app, served: app.releases.toReversed() })]
+  const report = { ...(await inspect(history, { strict })).report, rows }
+
+  expect(textOf(report)).toMatch(
+    /open ports \(release 1\) +443\/tcp.*open ports \(release 0\) +22\/tcp/s,
+  )
+  expect(textOf(report)).toContain('whatever the app prints. (release 0)')
+  expect(textOf(report, false)).toMatch(
+    /current +release 1.*443\/tcp.*also served +release 0.*22\/tcp/s,
+  )
+})
