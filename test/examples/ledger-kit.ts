@@ -24,7 +24,11 @@ import { connectVault } from '../../docs/examples/ledger/vault.ts'
 import { openStorage } from '../../sdk/storage.ts'
 
 /** Gets each call of a pod: `get`, `set` or an RPC method. `perform` gives the honest result. */
-export type Host = (step: string, perform: () => Promise<unknown>) => Promise<unknown>
+export type Host = (
+  step: string,
+  perform: () => Promise<unknown>,
+  params?: unknown[],
+) => Promise<unknown>
 export const honest: Host = (_, perform) => perform()
 /** Reports this hash, and a gas estimate for any commit, so that only the contract can refuse. */
 export const claiming =
@@ -88,7 +92,7 @@ export async function createWorld(
     }
     const providerOf = (through: Host) =>
       custom(
-        { request: (call) => through(call.method, () => node.request(call)) },
+        { request: (call) => through(call.method, () => node.request(call), call.params) },
         { retryCount: 0 },
       )
     const providers = [providerOf(host), ...(second ? [providerOf(second)] : [])] as const

@@ -4,7 +4,7 @@ import { cp, mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { inspect, promisify } from 'node:util'
-import { type Hex, http, toHex, zeroHash } from 'viem'
+import { type Hex, http, parseGwei, parseTransaction, toHex, zeroHash } from 'viem'
 import { afterAll, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { compileVault, VAULT_SOURCE } from '../../docs/examples/ledger/compile.ts'
 import { connectVault } from '../../docs/examples/ledger/vault.ts'
@@ -183,6 +183,44 @@ test('a payment that the recipient refuses changes no state', async () => {
   await (await startPod({ host: claiming(oldHead) })).withdraw('1', 70n)
   expect([await paid(), await pod.vault.latestHead()]).toEqual([0n, oldHead])
 })
+
+test.each([
+  ['1', '1'],
+  ['20', '0'],
+])(
+  'a commit replaces one that the base fee has overtaken, with suggested tips of %s and %s gwei',
+  async (firstTip, laterTip) => {
+    const { startPod, paid } = await start()
+    let [baseFee, suggested] = [parseGwei('10'), parseGwei(firstTip)]
+    let waiting: { cap: bigint; tip: bigint } | undefined
+    // geth's rule for replacements, which Anvil lacks. The first commit stays in this pool.
+    const host: Host = async (step, perform, params) => {
+      if (step === 'eth_maxPriorityFeePerGas') return toHex(suggested)
+      if (step === 'eth_getBlockByNumber')
+        return { ...Object(await perform()), baseFeePerGas: toHex(baseFee) }
+      if (step !== 'eth_sendRawTransaction') return perform()
+      const { maxFeePerGas: cap = 0n, maxPriorityFeePerGas: tip = 0n } = parseTransaction(
+        params?.[0] as Hex,
+      )
+      if (waiting === undefined) {
+        waiting = { cap, tip }
+        return zeroHash
+      }
+      if (cap < baseFee || cap * 10n < waiting.cap * 11n || tip * 10n < waiting.tip * 11n)
+        throw new Error('replacement transaction underpriced')
+      return perform()
+    }
+    const pod = await startPod({ host })
+    await pod.withdraw('1', 30n)
+    expect(await paid()).toBe(0n)
+
+    baseFee = (waiting?.cap ?? expect.unreachable()) + 1n
+    suggested = parseGwei(laterTip)
+    await pod.withdraw('1', 30n)
+    expect(await paid()).toBe(30n)
+    expect(await pod.withdraw('1', 30n)).toBe('final')
+  },
+)
 
 test('no error has the API key of a provider', async () => {
   const { pod, user: address } = await start()

@@ -24,7 +24,8 @@ export type Request = {
 
 /**
  * Applies a request at most once. Authenticate the whole request first. Repeat the call with the same
- * id until the result is `final`: an error does not prove that nothing was paid.
+ * id until the result is `final`: an error does not prove that nothing was paid. A withdrawal above the
+ * vault's daily limit never becomes final, so refuse that amount first.
  */
 export async function handle(store: Store<Ledger>, request: Request): Promise<'pending' | 'final'> {
   const { kind, id, amount } = request

@@ -4,6 +4,7 @@ import {
   BaseError,
   createPublicClient,
   encodeFunctionData,
+  type FeeValuesEIP1559,
   type Hex,
   type LocalAccount,
   type PublicClient,
@@ -58,7 +59,7 @@ export function connectVault({ account, address, chainId, providers }: VaultOpti
   async function commit(...args: Parameters<Vault['commit']>): Promise<void> {
     const call = { to: address, data: encodeFunctionData({ abi, functionName: 'commit', args }) }
     const gas = await first.estimateGas({ ...call, account: account.address, prepare: false })
-    const fees = await first.estimateFeesPerGas()
+    const fees = await chooseFees(first)
     const nonce = await first.getTransactionCount({ address: account.address })
     const signed = await account.signTransaction({ ...call, ...fees, chainId, gas, nonce })
     await first.sendRawTransaction({ serializedTransaction: signed })
@@ -69,6 +70,17 @@ export function connectVault({ account, address, chainId, providers }: VaultOpti
     finalHead: () => finalHead().catch(withoutUrl),
     commit: (...args) => commit(...args).catch(withoutUrl),
   }
+}
+
+/**
+ * A commit waits while the base fee exceeds its cap, and the next commit has the same nonce. geth
+ * replaces a transaction only if both the tip and the cap rise by a tenth. With these fees, a base fee
+ * above the old cap doubles both, even if the suggested tip has fallen.
+ */
+async function chooseFees(client: PublicClient): Promise<FeeValuesEIP1559> {
+  const baseFee = (await client.getBlock()).baseFeePerGas ?? 0n
+  const tip = (await client.estimateMaxPriorityFeePerGas()) + baseFee / 8n + 1n
+  return { maxPriorityFeePerGas: tip, maxFeePerGas: 16n * tip }
 }
 
 /** viem's full message has the provider's URL, which often holds an API key. */
