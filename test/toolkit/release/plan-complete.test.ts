@@ -26,7 +26,12 @@ testProperty([twoEdits], { numRuns: 3 })('the plan has both of two edits', expec
 test('the plan has an edit of every field at once', () =>
   expectInPlan([...new Map(EDITS.map((one) => [one.field, one])).values()]))
 
-test('a new order of the containers changes no mount', async () => {
+test('a new order of the containers changes no mount, variable or permission', async () => {
+  expect(await changesOf({}, { isReversed: true })).toMatchObject([
+    { subject: 'pin' },
+    // The first container's user owns the volume.
+    { subject: 'volume', detail: expect.stringContaining('1000:3000 -> 1002:3000 as owner') },
+  ])
   expect(await planOf({}, { isReversed: true })).not.toMatch(/mounted|folder|becomes/)
 })
 
@@ -104,7 +109,7 @@ test.each([
     'policy.rego',
     '"LEVEL=level-0"',
     '"LEVEL=horse", $&',
-    expect.stringMatching(/^signer: variable .* -> .*LEVEL=horse/),
+    'signer: variable [looks like a credential] -> [looks like a credential]',
   ],
   ['eigenx.toml', '[container_guard]', '$&\nfuture = 1', 'guard future (none) -> 1'],
   ['eigenx.toml', '[chain]', '[future]\n$&', 'eigenx.toml: future (none) -> {}'],

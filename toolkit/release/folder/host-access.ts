@@ -59,7 +59,10 @@ const UNRELATED = ['RULES_SUPERSEDED', 'MORE_FINDINGS']
 export const COMMAND_LINE = /^Container (\d+): The host may run (.*) at any time\./s
 const CONTAINER = /containers\[(\d+)\]/
 
-export function listHostAccess({ findings, analysis }: PolicyVerdict): HostAccess[] {
+export function listHostAccess({
+  findings,
+  analysis,
+}: Pick<PolicyVerdict, 'findings' | 'analysis'>): HostAccess[] {
   const logs = analysis?.logsReadable
     ? [accessOf('LOGS_READABLE', '', LOGS_ID_TEXT, KINDS.get('LOGS_READABLE'))]
     : []

@@ -36,12 +36,13 @@ import {
 import { isDisclosed, withDisclosure } from '../folder/disclosure.ts'
 import type { ReleaseFolder } from '../folder/folder.ts'
 import { CREDENTIAL_ROWS } from '../folder/plain-values.ts'
+import type { KnownPod } from './known-pod.ts'
 import { append, follow, moveBase, returnTo, withdraw } from './lineage.ts'
 import { decideSending, type Sending } from './must-send.ts'
 import type { Plan } from './plan.ts'
 import { planPublication, planRollback } from './plan-app.ts'
 import { type BaseComparison, compareWithBase } from './plan-base.ts'
-import { explainPod, type KnownPod } from './plan-pod.ts'
+import { explainPod } from './plan-pod.ts'
 
 export type Facts = {
   releases: AppReleases
@@ -204,7 +205,7 @@ function recordOf(
 
 function decideReturn({ releases, head, record: before, base }: State, intent: Return): Decision {
   const { current, pending } = releases
-  const plan = planRollback(releases, intent.to, intent.secrets)
+  const plan = planRollback(releases, intent.to, intent.secrets, intent)
   // The values of an earlier disclosed release are public already.
   const changes = explainPod(plan, current, [intent]).changes.map((change) =>
     CREDENTIAL_ROWS.some((row) => row === change.confirmation) ? withoutFlag(change) : change,

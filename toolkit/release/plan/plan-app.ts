@@ -7,6 +7,7 @@ import { isSame, parseReleaseInfo, type SecretsSummary } from '../../chain/relea
 import { releaseLabel } from '../../chain/status.ts'
 import type { ReleaseFolder } from '../folder/folder.ts'
 import { checkFreshGeneration, withHistory } from './history.ts'
+import type { KnownPod } from './known-pod.ts'
 import { compareReleases, type Plan, planUpgrade } from './plan.ts'
 import type { BaseComparison } from './plan-base.ts'
 import { incomparable } from './plan-secrets.ts'
@@ -49,9 +50,10 @@ export function planRollback(
   { current, pending }: Omit<App, 'status'>,
   target: Release,
   base?: SecretsSummary,
+  pod?: KnownPod,
 ): Plan {
   const content = withTeam(withHistory(target, current ? [current] : []), pending ?? current)
-  const changes = compareReleases(current ?? target, target, base)
+  const changes = compareReleases(current ?? target, target, base, pod)
   if (pending === undefined) return { content, changes }
   if (isSame(pending, target)) return { content, changes: describePending(pending, changes) }
   return { content, changes: [replaces(pending), ...changes] }

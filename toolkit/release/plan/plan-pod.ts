@@ -3,23 +3,21 @@
 import { quoteList } from '../../../policy/findings.ts'
 import { readGuardTable } from '../../../policy/guard-table.ts'
 import { repositoryOf } from '../../../policy/image.ts'
-import { parseInitdata } from '../../../policy/initdata/parse.ts'
 import { PIN_KEYS } from '../../../policy/judge/release.ts'
 import { readPodPolicy } from '../../../policy/read/policy-data.ts'
 import type { Initdata } from '../../../policy/types.ts'
-import { bytesToHex, utf8ToBytes } from '../../../sdk/bytes.ts'
+import { CDI_VARIABLE, VOLUME_CDI_KIND } from '../../../policy/volume-device.ts'
 import type { ReleaseContent } from '../../../sdk/chain/app-releases.ts'
-import { unlessRefused } from '../../../sdk/errors.ts'
 import { toWorkload } from '../../assessment/workload.ts'
 import type { Change } from '../../chain/changes.ts'
 import { needs } from '../../chain/confirmations.ts'
 import { type FileContents, parseDisclosedFiles } from '../../chain/disclosed-files.ts'
-import { pinItems } from '../../chain/pins.ts'
 import { DISCLOSED_FILES, DISCLOSURE, declaredEnv } from '../../chain/release-info.ts'
 import { findCredential } from '../../secrets/detector.ts'
 import type { Settings } from '../folder/base.ts'
 import { COMMAND_LINE } from '../folder/host-access.ts'
 import { listAccounts, listPlainValues, type PlainValue } from '../folder/plain-values.ts'
+import { findInitdata, findOwnInitdata, isOwnInitdata, type KnownPod } from './known-pod.ts'
 import { describeDifferences } from './other-settings.ts'
 import type { Plan } from './plan.ts'
 import { compareSidecars, warnOfPlainPorts } from './plan-https.ts'
@@ -29,13 +27,6 @@ import { type Render, withValues } from './shown-values.ts'
 
 export const PUBLIC_MARK = '  (public)'
 
-/** A release folder on this machine, which may describe a release that is not disclosed. */
-export type KnownPod = {
-  initdata?: Initdata | undefined
-  tags?: Readonly<Record<string, string>> | undefined
-  podYaml?: string | undefined
-}
-
 /** @param current - The release that the plan replaces, whose record has the settings `recorded`. */
 export function explainPod(
   { content, changes }: Plan,
@@ -44,9 +35,8 @@ export function explainPod(
   recorded?: Settings,
 ): Plan {
   if (changes.length === 0) return { content, changes }
-  const [found, after] = [current, content].map((one) => one && findInitdata(one, known))
-  const before =
-    found && isOwnInitdata(current, found) ? found : current && findInitdata(current, [])
+  const before = current && (findOwnInitdata(current, known) ?? findInitdata(current, []))
+  const after = findInitdata(content, known)
   const images = [
     ...known.flatMap(({ tags = {} }) => Object.entries(tags)),
     ...[after, before]
@@ -99,6 +89,17 @@ export function explainPod(
   return { content, changes: withOtherSettings(lines, before, after) }
 }
 
+export const withoutMark = (detail = ''): string =>
+  detail.endsWith(PUBLIC_MARK) ? detail.slice(0, -PUBLIC_MARK.length) : detail
+
+/** Our variable that gives a container its mounts of the volume, by the container's number. */
+export const isVolumeMarker = ({ name = '', detail, requires }: Omit<Change, 'subject'>): boolean =>
+  name.endsWith(`.env.${CDI_VARIABLE}`) &&
+  !requires &&
+  withoutMark(detail)
+    .split(' -> ')
+    .every((value) => value.replace(/=\d+$/, '') === VOLUME_CDI_KIND)
+
 const filesOf = (release: ReleaseContent | undefined): FileContents =>
   parseDisclosedFiles(release?.publicEnv[DISCLOSED_FILES] ?? '') ?? new Map()
 
@@ -117,10 +118,6 @@ function explainProbe(line: Change, { data }: Initdata, values: readonly PlainVa
   }))
 }
 
-/** A release's own hash comes first in its pin. A further hash may be that of the release to compare with. */
-const isOwnInitdata = (release: ReleaseContent | undefined, { sha384 }: Initdata): boolean =>
-  pinItems(release?.publicEnv[PIN_KEYS.initdata])[0] === bytesToHex(sha384)
-
 /** Completes the plan: the line of the initdata's hash gets every difference that no line shows. */
 function withOtherSettings(lines: readonly Change[], before: Initdata, after: Initdata): Change[] {
   const shown = [
@@ -130,7 +127,10 @@ function withOtherSettings(lines: readonly Change[], before: Initdata, after: In
   const differences = listDifferences(before, after, shown)
   const render: Render = (show) => ({ otherSettings: describeDifferences(differences, show) })
   const pin = lines.find(({ subject, name }) => subject === 'pin' && name === PIN_KEYS.initdata)
-  return lines.map((line) => (line === pin ? withValues(line, render) : line))
+  // The differences have each container's mounts by its name, so its number on the volume is no news.
+  return lines
+    .filter((line) => !(line.action === 'change' && isVolumeMarker(line)))
+    .map((line) => (line === pin ? withValues(line, render) : line))
 }
 
 /** A line about an entry of `[public_env]`, which every release publishes. */
@@ -147,18 +147,6 @@ function explainPublicEnv(
   if (values.length === 0) return line
   const added = line.action === 'remove' ? undefined : values.at(-1)?.credential
   return withValues({ ...line, ...(added && needs(added)) }, renderValues(values, Boolean(added)))
-}
-
-function findInitdata(
-  { publicEnv }: ReleaseContent,
-  known: readonly KnownPod[],
-): Initdata | undefined {
-  const text = publicEnv[DISCLOSURE]
-  const disclosed = text ? unlessRefused(() => parseInitdata(utf8ToBytes(text))) : undefined
-  const pins = pinItems(publicEnv[PIN_KEYS.initdata])
-  if (disclosed && pins.includes(bytesToHex(disclosed.sha384))) return disclosed
-  const documents = known.flatMap(({ initdata }) => initdata ?? [])
-  return pins.flatMap((pin) => documents.filter(({ sha384 }) => bytesToHex(sha384) === pin))[0]
 }
 
 function compareValues(

@@ -32,10 +32,12 @@ import {
   workloadId,
 } from '../../chain/release-info.ts'
 import type { ReleaseFolder } from '../folder/folder.ts'
-import { type Consents, compareHostAccess } from '../folder/host-access.ts'
+import { compareHostAccess } from '../folder/host-access.ts'
 import { findUnasked } from '../folder/host-consent.ts'
+import type { KnownPod } from './known-pod.ts'
 import type { BaseComparison } from './plan-base.ts'
 import { compareHelperAccess } from './plan-helper-access.ts'
+import { compareHosts } from './plan-host.ts'
 import { comparePorts } from './plan-ports.ts'
 import {
   compareFolderSecrets,
@@ -80,7 +82,8 @@ export function planUpgrade(
   const changes = [
     ...checkOrigin(head, folder),
     ...compareWorkload(head, folder, returning || needs('other-app')),
-    ...compareContents(head, content, folder, consents),
+    ...compareContents(head, content, folder),
+    ...compareHosts(head, content, folder, consents),
     ...compareKeys(head, content),
     ...checkSpelling(head, folder),
     ...compareFolderSecrets(head, content, folder.secrets),
@@ -105,9 +108,11 @@ export function compareReleases(
   before: ReleaseContent,
   after: ReleaseContent,
   base?: SecretsSummary,
+  pod: KnownPod = {},
 ): Change[] {
   return [
     ...compareContents(before, after),
+    ...compareHosts(before, after, pod),
     ...compareKeys(before, after),
     ...compareRestoredSecrets(before, after, base),
     ...compareVolumes(before, after),
@@ -161,7 +166,6 @@ function compareContents(
   before: ReleaseContent,
   after: ReleaseContent,
   folder?: ReleaseFolder,
-  consents?: Consents,
 ): Change[] {
   const [old = {}, next = {}] = [before, after].map((release) =>
     Object.fromEntries(imagesOf(release).map((image) => [image, ''])),
@@ -189,8 +193,7 @@ function compareContents(
     ...comparePorts(before, after, folder),
     ...compareHelperAccess(before, after, folder),
   )
-  const [had, has] = [before, after].map((release) => parseReleaseInfo(release)?.host)
-  return [...changes, ...compareHostAccess(had, has, folder?.hostAccess, consents)]
+  return changes
 }
 
 function compareEnv(

@@ -37,7 +37,16 @@ export function listDifferences(
     if (keys.size === 0 && path[0] === 'config') return [{ path, old, next }]
     return [...keys].flatMap((key) => compare([...path, key], from.get(key), to.get(key)))
   }
-  return compare([], readTree(before), readTree(after))
+  return compare([], readTree(before), readTree(after)).filter(
+    (difference) => !keepsOrder(difference),
+  )
+}
+
+/** A new or removed container has its own line, and does not reorder the others. */
+function keepsOrder({ path, old, next }: Difference): boolean {
+  if (path[0] !== 'order' || !Array.isArray(old) || !Array.isArray(next)) return false
+  const isKept = (name: unknown): boolean => old.includes(name) && next.includes(name)
+  return isDeepStrictEqual(old.filter(isKept), next.filter(isKept))
 }
 
 function readTree({ algorithm, data }: Initdata): Table {

@@ -5,13 +5,12 @@
  */
 import { finding, quote } from '../../../policy/findings.ts'
 import { DEFAULT_PATH } from '../../../policy/prepare/environment.ts'
-import { CDI_VARIABLE, VOLUME_CDI_KIND } from '../../../policy/volume-device.ts'
 import type { Approvals } from '../../chain/changes.ts'
 import { pinItems } from '../../chain/pins.ts'
 import { DISCLOSURE } from '../../chain/release-info.ts'
 import { shorten } from '../../terminal.ts'
 import { HELPER_ACCESS } from '../plan/plan-helper-access.ts'
-import { PUBLIC_MARK } from '../plan/plan-pod.ts'
+import { isVolumeMarker, PUBLIC_MARK, withoutMark } from '../plan/plan-pod.ts'
 import { OPEN_PORTS } from '../plan/plan-ports.ts'
 import { DERIVED_WALLET } from '../plan/plan-secrets.ts'
 import { describePlan, isFirstRelease, listPodLines, type PlanLine } from './outcome-text.ts'
@@ -30,17 +29,6 @@ const TAG = /:([^:/]+)$/
 
 const isAdded = (line: PlanLine, subject: PlanLine['subject']): boolean =>
   line.subject === subject && line.action === 'add' && line.requires === undefined
-
-const withoutMark = (detail = ''): string =>
-  detail.endsWith(PUBLIC_MARK) ? detail.slice(0, -PUBLIC_MARK.length) : detail
-
-/** Our variable that gives a container its mounts of the volume, by the container's number. */
-const isVolumeMarker = ({ name = '', detail, requires }: PlanLine): boolean =>
-  name.endsWith(`.env.${CDI_VARIABLE}`) &&
-  !requires &&
-  withoutMark(detail)
-    .split(' -> ')
-    .every((value) => value.replace(/=\d+$/, '') === VOLUME_CDI_KIND)
 
 export function describeBriefPlan(
   changes: readonly PlanLine[],
