@@ -11,8 +11,8 @@ import {
   UPGRADE_CONFIRMED_TOPIC,
 } from '../../sdk/chain/abi/app-controller.ts'
 import { findActivationBlock } from '../../sdk/chain/app-releases.ts'
-import { mayBePruned } from '../../sdk/chain/pruned.ts'
-import type { ChainReader } from '../../sdk/chain/reader.ts'
+import { mayLackHistory } from '../../sdk/chain/pruned.ts'
+import type { ChainReader, LogFilter } from '../../sdk/chain/reader.ts'
 import {
   fetchReleaseCopy,
   type ReleaseLocation,
@@ -115,17 +115,18 @@ async function readEvents(
   { reader, appController: address }: KeeperDeps,
   { app, blockHash }: ReleaseLocation,
 ): Promise<ChainLog[] | undefined> {
-  const filters = [
-    [releaseTopics(address), addressTopic(app)],
-    ...(isRegistryV2(address) ? [] : [[APP_CREATED_TOPIC, null, addressTopic(app)] as const]),
-  ]
+  const inBlock = { address, in: { blockHash } }
+  const ofReleases = { ...inBlock, topics: [releaseTopics(address), addressTopic(app)] }
+  const ofCreation: LogFilter = { ...inBlock, topics: [APP_CREATED_TOPIC, null, addressTopic(app)] }
   try {
-    const found = await Promise.all(
-      filters.map((topics) => reader.logs({ address, topics, in: { blockHash } })),
-    )
-    return found[0]?.length ? found.flat().sort(compareLogs) : undefined
+    const events = await reader.logs(ofReleases)
+    if (events.length === 0) return undefined
+    if (isRegistryV2(address)) return events
+
+    const creation = await reader.logs({ ...ofCreation, witness: ofReleases })
+    return [...creation, ...events].sort(compareLogs)
   } catch (error) {
-    if (mayBePruned(error)) return undefined
+    if (mayLackHistory(error)) return undefined
     throw error
   }
 }

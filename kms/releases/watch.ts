@@ -1,5 +1,5 @@
 /** Stores new releases as they become final, so that a pod can start for the first time months later. @module */
-import { mayBePruned } from '../../sdk/chain/pruned.ts'
+import { mayLackHistory } from '../../sdk/chain/pruned.ts'
 import { isRegistryV2 } from '../../sdk/chain/release-record.ts'
 import type { ChainLog } from '../../sdk/chain/wire.ts'
 import { type ReleaseKeeper, releaseTopics } from './keeper.ts'
@@ -22,7 +22,7 @@ export function watchReleases(keeper: ReleaseKeeper): (final: bigint) => Promise
     for (let page = 0; page < PAGES_PER_STEP && next <= final; page++) {
       const span = SPANS[level]
       if (span === undefined) {
-        // Even the shortest range is refused, so these blocks are pruned.
+        // Even the shortest range has no quorum, so these blocks are pruned.
         next = (next + final) / 2n + 1n
         level = 0
         continue
@@ -35,7 +35,7 @@ export function watchReleases(keeper: ReleaseKeeper): (final: bigint) => Promise
         )
         next = toBlock + 1n
       } catch (error) {
-        if (!mayBePruned(error)) throw error
+        if (!mayLackHistory(error)) throw error
         level++
       }
     }

@@ -1,6 +1,6 @@
 /** Every release that an app ever published, and the apps of an account. @module */
 import { keccak256, toEventSelector } from 'viem'
-import { isEigenxError, unlessRefused } from '../errors.ts'
+import { unlessRefused } from '../errors.ts'
 import {
   APP_CREATED_TOPIC,
   APP_UPGRADED_V14_TOPIC,
@@ -9,9 +9,9 @@ import {
 } from './abi/app-controller.ts'
 import { APP_REGISTRY_V1_ADDRESS, appRegistryV2Abi } from './abi/registries.ts'
 import { contractAt } from './contract.ts'
-import { mayBePruned } from './pruned.ts'
+import { mayLackHistory, mayNeedShorterRange } from './pruned.ts'
 import { missingHeaderAsNothing } from './quorum.ts'
-import type { ChainReader, LogFilter } from './reader.ts'
+import { type ChainReader, type LogFilter, witnessOf } from './reader.ts'
 import { type ReleaseContext, readUpgrades } from './release.ts'
 import { parseAppUpgraded } from './release-event.ts'
 import { isRegistryV2 } from './release-record.ts'
@@ -67,7 +67,7 @@ async function fromRecords(context: ReleaseContext): Promise<AppHistory> {
       .catch(missingHeaderAsNothing)
     if (block === undefined) return []
     const events = await readUpgrades(context, block).catch((error: unknown) => {
-      if (!mayBePruned(error)) throw error
+      if (!mayLackHistory(error)) throw error
       return []
     })
     const event = events.find(({ data }) => keccak256(data) === record.hash)
@@ -83,7 +83,8 @@ async function fromEvents({ reader, contracts, app, latest }: ReleaseContext): P
   const created = { address, topics: [APP_CREATED_TOPIC, null, addressTopic(app)] } as const
   const [creation] = (await scanLogs(reader, created, 0n, latest.number, 1)).logs
   const kinds = [APP_UPGRADED_V15_TOPIC, APP_UPGRADED_V14_TOPIC, UPGRADE_CONFIRMED_TOPIC] as const
-  const filter = { address, topics: [kinds, addressTopic(app)] }
+  const witness = creation && witnessOf(creation)
+  const filter = { address, topics: [kinds, addressTopic(app)], witness }
   const { logs, isWhole } = await scanLogs(
     reader,
     filter,
@@ -93,7 +94,7 @@ async function fromEvents({ reader, contracts, app, latest }: ReleaseContext): P
   const confirmed = new Map(logs.map((log) => [confirmedBlock(log), log.blockNumber]))
   const upgrades = logs.filter(({ topics }) => topics[0] !== UPGRADE_CONFIRMED_TOPIC)
   const releases = await inBatches(upgrades.slice(-MAX_RELEASES), async (event) => {
-    const block = await reader.blockByHash(event.blockHash)
+    const block = await reader.blockByHash(event.blockHash).catch(missingHeaderAsNothing)
     if (block === undefined) return []
     // If a confirmed block has several releases, all of them count as confirmed.
     const wasCurrent =
@@ -163,7 +164,7 @@ async function scanLogs(
       logs = [...(await reader.logs({ ...filter, in: { fromBlock, toBlock } })), ...logs]
       toBlock = fromBlock - 1n
     } catch (error) {
-      if (!isEigenxError(error, 'CHAIN_UNAVAILABLE')) throw error
+      if (!mayNeedShorterRange(error)) throw error
       if (span <= MIN_SPAN) break
       span /= 4n
     }

@@ -9,7 +9,7 @@ import { appControllerAbi, permissionsAbi } from './abi/app-controller.ts'
 import { findConfirmation } from './confirmation.ts'
 import { type ContractAtBlock, contractAt } from './contract.ts'
 import { PREVIOUS_RELEASE, parsePreviousPin } from './previous-release.ts'
-import { mayBePruned } from './pruned.ts'
+import { mayLackHistory } from './pruned.ts'
 import type { ChainReader } from './reader.ts'
 import {
   eventMissing,
@@ -56,7 +56,7 @@ export async function readAppReleases(reader: ChainReader, contracts: Contracts,
   // Stopping an app or cancelling must work without the events.
   const usable = (reading: Promise<Release | undefined>): Promise<Release | undefined> =>
     reading.catch((error: unknown) => {
-      if (isEigenxError(error, 'RELEASE_NOT_FOUND') || mayBePruned(error)) unavailable = error
+      if (isEigenxError(error, 'RELEASE_NOT_FOUND') || mayLackHistory(error)) unavailable = error
       // An unusable release must not keep the developer from publishing the next one.
       else if (!UNUSABLE.some((code) => isEigenxError(error, code))) throw error
       return undefined

@@ -8,7 +8,7 @@
  */
 import { UPGRADE_CONFIRMED_TOPIC } from './abi/app-controller.ts'
 import { findNewestLog } from './log-search.ts'
-import type { ChainReader } from './reader.ts'
+import type { ChainReader, LogFilter } from './reader.ts'
 import { confirmedBlock } from './release-rule.ts'
 import type { Address, BlockRef } from './types.ts'
 import { addressTopic, type ChainLog } from './wire.ts'
@@ -36,6 +36,7 @@ export type ConfirmationQuery = {
   head: bigint
   /** The newest final block. */
   final: bigint
+  witness?: LogFilter['witness']
 }
 
 /**
@@ -55,14 +56,15 @@ export async function findConfirmation(
   query: ConfirmationQuery,
   cache: ConfirmationCache | undefined,
 ): Promise<ChainLog | 'none' | 'gave-up'> {
-  const { appController, app, releaseBlock, head, final } = query
-  const key = `${appController}:${releaseBlock.hash}:${app}`
+  const { appController, app, releaseBlock, head, final, witness } = query
+  const key = `${appController}:${releaseBlock.hash}:${app}${witness ? ':witnessed' : ''}`
   const searched = unlessExpired(cache?.get(key), query)
   const found = await findNewestLog(reader, {
     address: appController,
     topics: [UPGRADE_CONFIRMED_TOPIC, addressTopic(app)],
     ...unsearched(releaseBlock, searched),
     toBlock: head,
+    witness,
     matches: (log) => confirmedBlock(log) === releaseBlock.number,
   })
   const store = (from: bigint, newest: ChainLog | undefined) => {

@@ -19,7 +19,7 @@ import {
 import { mapBounded } from './bounded.ts'
 import { contractAt } from './contract.ts'
 import { isOutage } from './quorum.ts'
-import type { ChainReader } from './reader.ts'
+import type { ChainReader, LogFilter } from './reader.ts'
 import type { Address, BlockRef, Hash32 } from './types.ts'
 import type { ChainLog } from './wire.ts'
 
@@ -186,13 +186,15 @@ async function readPosts(access: LogAccess, fromBlock: bigint, toBlock: bigint):
 
 /** The posts that follow a marker in its block. */
 async function readOverflow({ reader, source }: LogAccess, marker: Post): Promise<Post[]> {
+  const filterOf = (page: number): LogFilter => ({
+    address: source.epochLog,
+    topics: [OVERFLOW_POSTED_TOPIC, source.set, numberToHex(page, { size: 32 })],
+    in: { blockHash: marker.log.blockHash },
+  })
   const pages: Post[][] = []
   for (let page = 1; page <= MAX_OVERFLOW_PAGES; page++) {
-    const logs = await reader.logs({
-      address: source.epochLog,
-      topics: [OVERFLOW_POSTED_TOPIC, source.set, numberToHex(page, { size: 32 })],
-      in: { blockHash: marker.log.blockHash },
-    })
+    const witness = page > 1 ? filterOf(page - 1) : undefined
+    const logs = await reader.logs({ ...filterOf(page), witness })
     if (logs.length === 0 && page === 1) break
     if (logs.length === 0) return pages.flat()
     pages.push(logs.map(parsePost))

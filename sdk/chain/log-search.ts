@@ -2,7 +2,7 @@
  * Finds the newest event of a kind in a range of blocks, in steps that public endpoints accept.
  * @module
  */
-import { isEigenxError } from '../errors.ts'
+import { mayNeedShorterRange } from './pruned.ts'
 import type { ChainReader, LogFilter } from './reader.ts'
 import type { ChainLog } from './wire.ts'
 
@@ -36,7 +36,7 @@ export async function findNewestLog(
   reader: Pick<ChainReader, 'logs'>,
   search: LogSearch,
 ): Promise<LogSearchResult> {
-  const { address, topics, fromBlock, matches, without } = search
+  const { address, topics, witness, fromBlock, matches, without } = search
   let toBlock = search.toBlock
   let span = SPAN
   // Backwards, so that what is found first is the newest.
@@ -49,12 +49,12 @@ export async function findNewestLog(
     const start = toBlock - span + 1n
     const from = start < end ? end : start
     try {
-      const logs = await reader.logs({ address, topics, in: { fromBlock: from, toBlock } })
+      const logs = await reader.logs({ address, topics, witness, in: { fromBlock: from, toBlock } })
       const log = logs.filter(matches).at(-1)
       if (log !== undefined) return { kind: 'found', log }
       toBlock = from - 1n
     } catch (error) {
-      if (!isEigenxError(error, 'CHAIN_UNAVAILABLE') || span <= MIN_SPAN) throw error
+      if (!mayNeedShorterRange(error) || span <= MIN_SPAN) throw error
       span /= 10n
     }
   }

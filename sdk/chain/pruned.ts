@@ -7,6 +7,10 @@ export function mayBePruned(error: unknown): error is EigenxError<'CHAIN_UNAVAIL
   return isEigenxError(error, 'CHAIN_UNAVAILABLE') && !isOutage(error)
 }
 
-/** For EpochLog reads: providers that have pruned events may also return an empty list. */
-export const mayLackHistory = (error: unknown): boolean =>
+/** For reads of events: a provider may also omit pruned events, and so disagree with an archive node. */
+export const mayLackHistory = (error: unknown): error is EigenxError =>
   mayBePruned(error) || isEigenxError(error, 'CHAIN_DISAGREES')
+
+/** A shorter range may fit a provider's limit, or leave out the blocks that some providers have pruned. */
+export const mayNeedShorterRange = (error: unknown): boolean =>
+  isEigenxError(error, 'CHAIN_UNAVAILABLE') || isEigenxError(error, 'CHAIN_DISAGREES')

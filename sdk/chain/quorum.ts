@@ -35,12 +35,15 @@ export type QuorumQuery<T> = {
   responses: readonly Promise<RpcResult<T | undefined>>[]
   /** Two values are equal if their canonical forms are. */
   canonical: (value: T) => string
+  /** Whether an honest provider can return `own` where others return `others`. That raises no alarm. */
+  differsByPruning?: ((own: T, others: T) => boolean) | undefined
   onAlarm: (alarm: ProviderAlarm) => void
 }
 
 type Vote<T> = { agreed: QuorumResult<T>; providers: number[] }
 
 const ABSENT = 'absent'
+const PRUNED_HINT = 'Use RPC providers that keep old events.'
 
 /**
  * Resolves with the first result that k providers share; later contradictions still reach
@@ -50,7 +53,7 @@ export function awaitQuorum<T>(query: QuorumQuery<T>): Promise<QuorumResult<T>> 
   const { responses, quorum, what, onAlarm } = query
   const votes = new Map<string, Vote<T>>()
   const faults: Fault[] = []
-  let winner: string | undefined
+  let winner: Vote<T> | undefined
   let pending = responses.length
 
   return new Promise((resolve, reject) => {
@@ -65,18 +68,18 @@ export function awaitQuorum<T>(query: QuorumQuery<T>): Promise<QuorumResult<T>> 
         const vote = votes.get(key) ?? { agreed: result, providers: [] }
         vote.providers.push(provider)
         votes.set(key, vote)
-        if (winner !== undefined && contradicts(key, winner))
+        if (winner !== undefined && contradicts(query, vote, winner))
           onAlarm({ provider, what, kind: 'disagrees' })
         if (winner === undefined && vote.providers.length >= quorum) {
-          winner = key
-          for (const [other, { providers }] of votes)
-            if (contradicts(other, key))
-              for (const outvoted of providers)
+          winner = vote
+          for (const other of votes.values())
+            if (contradicts(query, other, vote))
+              for (const outvoted of other.providers)
                 onAlarm({ provider: outvoted, what, kind: 'disagrees' })
           resolve(result)
         }
       }
-      if (pending === 0 && winner === undefined) reject(noQuorum(what, quorum, votes, faults))
+      if (pending === 0 && winner === undefined) reject(noQuorum(query, votes, faults))
     }
     responses.forEach((response, provider) => {
       response.then((settled) => countVote(settled, provider)).catch(reject)
@@ -95,24 +98,39 @@ function readVote<T>(
 }
 
 /** A provider that lags behind lacks a block; that is no contradiction. */
-function contradicts(key: string, winner: string): boolean {
-  return key !== winner && key !== ABSENT && winner !== ABSENT
+function contradicts<T>(query: QuorumQuery<T>, vote: Vote<T>, winner: Vote<T>): boolean {
+  const isAbsent = vote.agreed.kind === ABSENT || winner.agreed.kind === ABSENT
+  return vote !== winner && !isAbsent && !isExplainedByPruning(query, vote, winner)
+}
+
+function isExplainedByPruning<T>(
+  { differsByPruning }: QuorumQuery<T>,
+  { agreed: own }: Vote<T>,
+  { agreed: others }: Vote<T>,
+): boolean {
+  if (own.kind !== 'value' || others.kind !== 'value') return false
+  return differsByPruning?.(own.value, others.value) === true
 }
 
 function noQuorum<T>(
-  what: string,
-  quorum: number,
+  query: QuorumQuery<T>,
   votes: ReadonlyMap<string, Vote<T>>,
   faults: readonly Fault[],
 ): EigenxError {
-  const contradicting = [...votes.keys()].filter((key) => key !== ABSENT)
+  const { what, quorum } = query
+  const contradicting = [...votes.values()].filter(({ agreed }) => agreed.kind !== ABSENT)
+  const hasPruned = contradicting.some((vote) =>
+    contradicting.some((other) => isExplainedByPruning(query, vote, other)),
+  )
   if (contradicting.length > 1)
     return new EigenxError(
       'CHAIN_DISAGREES',
       `Chain providers contradict each other about ${what}`,
       { what },
       {
-        hint: 'At one block honest providers always agree: find the wrong one by its alarm in the log and replace it.',
+        hint: hasPruned
+          ? PRUNED_HINT
+          : 'At one block honest providers always agree: find the wrong one by its alarm in the log and replace it.',
       },
     )
   const most = Math.max(0, ...[...votes.values()].map((vote) => vote.providers.length))
@@ -146,7 +164,7 @@ function hintFor(faults: readonly Fault[]): string {
   if (faults.some(isAccessFault)) return ACCESS_HINT
   if (faults.includes(NO_HEADER))
     return 'After history expiry, an RPC provider must serve eth_getHeaderByNumber and eth_getHeaderByHash. Use such providers, or archive nodes.'
-  if (faults.includes('pruned history')) return 'Use RPC providers that keep old events.'
+  if (faults.includes('pruned history')) return PRUNED_HINT
   return 'Check that the configured providers are up, in sync and serve the configured chain.'
 }
 

@@ -17,6 +17,7 @@ import { CA_PIN_SYNTAX, caPinsOf, hasValidCaPins } from '../http/ca-pins.ts'
 import { LruMap } from '../lru.ts'
 import { blockRequest, chooseResponse, mayHaveExpired } from './expired-blocks.ts'
 import { agreeOnHead, collectHeads } from './head-quorum.ts'
+import { differsByPruning } from './omitted-events.ts'
 import { createProvider, type Provider, type RequestQueue, type RpcResult } from './provider.ts'
 import { createProviderHealth, type ProviderStatus } from './provider-health.ts'
 import { awaitQuorum, type ProviderAlarm, type QuorumResult } from './quorum.ts'
@@ -52,6 +53,12 @@ export type LogFilter = {
   topics: readonly (Hash32 | readonly Hash32[] | null)[]
   /** The one block by its hash, or a range by numbers, both ends included. */
   in: { blockHash: Hash32 } | { fromBlock: bigint; toBlock: bigint }
+  /**
+   * For a caller that relies on the absence of an event: a filter that is known to match an event in the
+   * first block, or before it. A provider that lacks this event gets no vote. Otherwise a provider
+   * that omits pruned events would make a quorum with a Byzantine one.
+   */
+  witness?: Omit<LogFilter, 'witness'> | undefined
 }
 
 export type ChainReader = {
@@ -109,8 +116,8 @@ export function createChainReader(config: ChainReaderConfig): ChainReader {
     if (alarm.kind === 'disagrees') health.recordContradiction(alarm.provider)
     onAlarm(alarm)
   }
-  const queryQuorum: QueryQuorum = async (query, alarm = recordAlarm) => {
-    const { canonical, what, method } = query
+  const queryCall: QueryCall = async (query, alarm = recordAlarm) => {
+    const { canonical, what } = query
     const responses = providers.map((provider) => queryProvider(provider, query, closing.signal))
     const agreed = await awaitQuorum({
       what,
@@ -119,9 +126,8 @@ export function createChainReader(config: ChainReaderConfig): ChainReader {
       canonical,
       onAlarm: alarm,
     })
-    if (method === 'eth_call')
-      for (const [index, response] of responses.entries())
-        void response.then((settled) => health.recordCall(index, settled))
+    for (const [index, response] of responses.entries())
+      void response.then((settled) => health.recordCall(index, settled))
     return agreed
   }
   const requestedTags = new Set<Finality>()
@@ -199,7 +205,7 @@ export function createChainReader(config: ChainReaderConfig): ChainReader {
       const key = `${block.hash}:${to}:${data}`
       const known = callCache.get(key)
       if (known !== undefined) return { kind: 'value', value: known }
-      const result = await queryQuorum({
+      const result = await queryCall({
         what: `a call to ${to}`,
         method: 'eth_call',
         params: [
@@ -218,19 +224,17 @@ export function createChainReader(config: ChainReaderConfig): ChainReader {
       const request = { method: 'eth_call', params: [call, 'latest'], parse: parseCallResult }
       const query = { ...request, what: `a call to ${call.to}`, canonical: (hex: Hex) => hex }
       // No alarm: honest providers differ while a block propagates.
-      const result = await queryQuorum(query, () => undefined)
+      const result = await queryCall(query, () => undefined)
       return result.kind === 'value' ? result.value : undefined
     },
     logs: async (filter) => {
-      const result = await queryQuorum({
+      const result = await awaitQuorum<ChainLog[]>({
         what: `events of ${filter.address}`,
-        method: 'eth_getLogs',
-        params: [logParams(filter)],
-        parse: (value) => {
-          const logs = parseLogs(value, MAX_LOGS)
-          return logs?.every((log) => matchesFilter(log, filter)) ? logs : undefined
-        },
+        quorum,
+        responses: providers.map((provider) => queryLogs(provider, filter, closing.signal)),
         canonical: canonicalLogs,
+        differsByPruning: (own, others) => differsByPruning(own, others, pinnedNumber),
+        onAlarm: recordAlarm,
       })
       return result.kind === 'value' ? result.value : []
     },
@@ -248,7 +252,7 @@ type Request<T> = {
 
 type Query<T> = Request<T> & { what: string; canonical: (value: T) => string }
 
-type QueryQuorum = <T>(
+type QueryCall = <T>(
   query: Query<T>,
   onAlarm?: (alarm: ProviderAlarm) => void,
 ) => Promise<QuorumResult<T>>
@@ -264,6 +268,32 @@ async function queryProvider<T>(
     return { kind: 'value', value: undefined }
   const value = parse(result.value)
   return value === undefined ? { kind: 'fault', fault: 'malformed' } : { kind: 'value', value }
+}
+
+async function queryLogs(
+  provider: Provider,
+  filter: LogFilter,
+  closing: AbortSignal,
+): Promise<RpcResult<ChainLog[] | undefined>> {
+  const parse = (value: unknown): ChainLog[] | undefined => {
+    const logs = parseLogs(value, MAX_LOGS)
+    return logs?.every((log) => matchesFilter(log, filter)) ? logs : undefined
+  }
+  const request = { method: 'eth_getLogs', params: [logParams(filter)], parse }
+  const response = await queryProvider(provider, request, closing)
+  if (response.kind !== 'value' || filter.witness === undefined) return response
+
+  const hasTheBlock = 'blockHash' in filter.in && response.value?.length !== 0
+  if (hasTheBlock) return response
+
+  const witness = await queryLogs(provider, filter.witness, closing)
+  if (witness.kind !== 'value') return witness
+  return witness.value?.length ? response : { kind: 'fault', fault: 'pruned history' }
+}
+
+/** The `witness` for a range that begins at this event or later. */
+export function witnessOf({ address, topics, blockNumber }: ChainLog): LogFilter {
+  return { address, topics, in: { fromBlock: blockNumber, toBlock: blockNumber } }
 }
 
 function logParams(filter: LogFilter): Record<string, unknown> {

@@ -8,7 +8,7 @@ import { toHex } from '../bytes.ts'
 import { requestBytes } from '../http/node-http.ts'
 import { APP_CREATED_TOPIC, APP_UPGRADED_V15_TOPIC } from './abi/app-controller.ts'
 import { APP_REGISTRY_V2_ADDRESS } from './abi/registries.ts'
-import { mayBePruned } from './pruned.ts'
+import { mayLackHistory } from './pruned.ts'
 import { type ChainReader, type LogFilter, matchesFilter } from './reader.ts'
 import { MAX_EVENT_BYTES } from './release-event.ts'
 import { type ReleaseRecord, readRecordAt } from './release-record.ts'
@@ -28,7 +28,7 @@ export type EventFallback = {
   onFound?(location: ReleaseLocation): void
 }
 
-/** Uses the fallback if the providers return no event of an app in a block, or refuse. */
+/** Uses the fallback if the providers return no event of an app in a block, refuse, or disagree. */
 export function withEventFallback(
   reader: ChainReader,
   appController: Address,
@@ -39,7 +39,7 @@ export function withEventFallback(
     const fromProviders = reader.logs(filter)
     if (location === undefined) return fromProviders
     const found = await fromProviders.catch((error: unknown) => {
-      if (!mayBePruned(error)) throw error
+      if (!mayLackHistory(error)) throw error
       return []
     })
     if (found.length === 0)

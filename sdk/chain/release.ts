@@ -21,13 +21,14 @@ import { type ConfirmationCache, findConfirmation } from './confirmation.ts'
 import { contractAt } from './contract.ts'
 import { readHeads } from './heads.ts'
 import { MAX_WINDOW_SECONDS, PREVIOUS_RELEASE, parsePreviousPin } from './previous-release.ts'
+import { mayLackHistory } from './pruned.ts'
 import { isExpiredHistory } from './quorum.ts'
-import type { ChainReader } from './reader.ts'
+import { type ChainReader, type LogFilter, witnessOf } from './reader.ts'
 import { parseAppUpgraded } from './release-event.ts'
 import { hasReleaseAfter, isRegistryV2, readRecordConfirmedAt } from './release-record.ts'
 import { confirmedBlock, selectConfirmedUpgrade } from './release-rule.ts'
 import type { Address, AppDecision, AppStatus, BlockRef, Release } from './types.ts'
-import { addressTopic, type ChainLog } from './wire.ts'
+import { addressTopic, type ChainLog, compareLogs } from './wire.ts'
 
 export type ReleaseContracts = {
   appController: Address
@@ -217,6 +218,12 @@ function releaseIn(event: ChainLog, block: BlockRef): Release {
   return release
 }
 
+const upgradesIn = (contracts: ReleaseContracts, app: Address, block: BlockRef): LogFilter => ({
+  address: contracts.appController,
+  topics: [[APP_UPGRADED_V15_TOPIC, APP_UPGRADED_V14_TOPIC], addressTopic(app)],
+  in: { blockHash: block.hash },
+})
+
 export async function readUpgrades(
   { reader, contracts, app }: ReleaseContext,
   releaseBlock: BlockRef,
@@ -225,11 +232,7 @@ export async function readUpgrades(
   const cached = contracts.cache?.upgrades.get(key)
   if (cached !== undefined) return cached
   // The reader checks the response against the filter, so no other event is returned.
-  const logs = await reader.logs({
-    address: contracts.appController,
-    topics: [[APP_UPGRADED_V15_TOPIC, APP_UPGRADED_V14_TOPIC], addressTopic(app)],
-    in: { blockHash: releaseBlock.hash },
-  })
+  const logs = await reader.logs(upgradesIn(contracts, app, releaseBlock))
   if (logs.length > 0) contracts.cache?.upgrades.set(key, logs)
   return logs
 }
@@ -281,13 +284,14 @@ export async function readReleaseOf(
     topics: [UPGRADE_CONFIRMED_TOPIC, addressTopic(app)],
     in: { blockHash: block.hash },
   })
-  const confirmation = confirmations.at(-1)
+  let confirmation = confirmations.at(-1)
   const published =
     confirmation === undefined
       ? block
       : await reader.blockByNumber(confirmedBlock(confirmation) ?? 0n)
   if (published === undefined) return undefined
   const upgrades = await readUpgrades(context, published)
+  if (upgrades.length > 1) confirmation ??= await readOwnConfirmation(context, published)
   const creation = confirmation === undefined ? await readCreation(context, published) : undefined
   const candidates = upgrades.filter(
     ({ topics, transactionHash }) =>
@@ -319,27 +323,15 @@ async function resolveSeveral(
   upgrades: readonly ChainLog[],
   releaseBlock: BlockRef,
 ): Promise<ChainLog | 'none' | 'ambiguous'> {
-  const { reader, contracts, app, block, latest } = context
-  const { appController } = contracts
+  const { app, block } = context
+  const last = upgrades.at(-1)
+  // Before v1.5 there were no confirmations.
+  if (last?.topics[0] !== APP_UPGRADED_V15_TOPIC) return 'ambiguous'
+
   const creation = await readCreation(context, releaseBlock)
-  const confirmedUpTo = async (head: bigint): Promise<ChainLog | undefined> => {
-    const query = { appController, app, releaseBlock, head, final: block.number }
-    const found = await findConfirmation(reader, query, contracts.cache?.confirmations)
-    if (found === 'gave-up') throw ambiguous(app, releaseBlock.number)
-    return found === 'none' ? undefined : found
-  }
-  const findNewest = async (): Promise<ChainLog | undefined> => {
-    try {
-      const found = await confirmedUpTo(latest.number)
-      if (found !== undefined || (await hasEventsOf(context, releaseBlock))) return found
-    } catch (error) {
-      if (!isExpiredHistory(error)) throw error
-    }
-    return readPrunedConfirmation(context, releaseBlock)
-  }
-  const newest = await findNewest()
+  const newest = await findNewestConfirmation(context, releaseBlock, last)
   const isFinal = newest === undefined || newest.blockNumber <= block.number
-  const final = isFinal ? newest : await confirmedUpTo(block.number)
+  const final = isFinal ? newest : await searchConfirmation(context, releaseBlock, block)
   const selected = selectConfirmedUpgrade({ upgrades, confirmation: final, creation })
   if (isFinal) return selected
   const next = selectConfirmedUpgrade({ upgrades, confirmation: newest, creation })
@@ -347,37 +339,66 @@ async function resolveSeveral(
   return selected
 }
 
-/** Reads by range, which no store answers. Providers prune the oldest blocks first. */
-async function hasEventsOf(
-  { reader, contracts, app }: ReleaseContext,
-  { number }: BlockRef,
-): Promise<boolean> {
-  const events = await reader.logs({
-    address: contracts.appController,
-    topics: [[APP_UPGRADED_V15_TOPIC, APP_UPGRADED_V14_TOPIC], addressTopic(app)],
-    in: { fromBlock: number, toBlock: number },
-  })
-  return events.length > 0
-}
-
 /**
- * A search also finds no confirmation if the providers have pruned it, while the release's own block
- * may still come from a cache or a store.
- * @returns The confirmation in the release's own block, if there is one.
+ * The release's own block may come from a store, while the providers have pruned a later confirmation.
+ * So a search that finds nothing after the block's `last` release proves nothing by itself.
  * @throws EigenxError RELEASE_AMBIGUOUS if a later block may have had a confirmation.
  */
-async function readPrunedConfirmation(
-  { reader, contracts, app, latest }: ReleaseContext,
-  { number, hash: blockHash }: BlockRef,
+async function findNewestConfirmation(
+  context: ReleaseContext,
+  releaseBlock: BlockRef,
+  last: ChainLog,
 ): Promise<ChainLog | undefined> {
-  const address = contracts.appController
+  const { reader, contracts, app, latest } = context
+  const searched = await searchConfirmation(context, releaseBlock, latest).catch(
+    (error: unknown): undefined => {
+      if (!mayLackHistory(error)) throw error
+    },
+  )
+  const known = searched ?? (await readOwnConfirmation(context, releaseBlock))
+  const confirmsLast = known !== undefined && compareLogs(last, known) < 0
+  if (confirmsLast) return known
+
   // A later confirmation would have cleared the pending release.
   const call = controllerAt(reader, contracts, latest)
-  if (BigInt(await call('getAppPendingReleaseBlockNumber', [app])) !== number)
-    throw ambiguous(app, number)
+  const pendingBlock = BigInt(await call('getAppPendingReleaseBlockNumber', [app]))
+  if (pendingBlock === releaseBlock.number) return known
+
+  try {
+    return await searchConfirmation(context, releaseBlock, latest, witnessOf(last))
+  } catch (error) {
+    throw isExpiredHistory(error) ? ambiguous(app, releaseBlock.number) : error
+  }
+}
+
+async function searchConfirmation(
+  { reader, contracts: { appController, cache }, app, block }: ReleaseContext,
+  releaseBlock: BlockRef,
+  head: BlockRef,
+  witness?: LogFilter,
+): Promise<ChainLog | undefined> {
+  const query = {
+    appController,
+    app,
+    releaseBlock,
+    head: head.number,
+    final: block.number,
+    witness,
+  }
+  const found = await findConfirmation(reader, query, cache?.confirmations)
+  if (found === 'gave-up') throw ambiguous(app, releaseBlock.number)
+  return found === 'none' ? undefined : found
+}
+
+/** The last confirmation of a block's releases in that same block. */
+async function readOwnConfirmation(
+  { reader, contracts, app }: ReleaseContext,
+  block: BlockRef,
+): Promise<ChainLog | undefined> {
+  const witness = upgradesIn(contracts, app, block)
   const topics = [UPGRADE_CONFIRMED_TOPIC, addressTopic(app)] as const
-  const own = await reader.logs({ address, topics, in: { blockHash } })
-  return own.findLast((log) => confirmedBlock(log) === number)
+  const confirmations = await reader.logs({ ...witness, topics, witness })
+  return confirmations.findLast((log) => confirmedBlock(log) === block.number)
 }
 
 function isZeroAddress(address: Address): boolean {

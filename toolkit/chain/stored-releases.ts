@@ -31,7 +31,7 @@ export function withStoredReleases(
   })
 }
 
-/** A plan needs the releases on chain. @throws EigenxError CHAIN_UNAVAILABLE, RELEASE_NOT_FOUND */
+/** A plan needs the releases on chain. @throws EigenxError CHAIN_*, RELEASE_NOT_FOUND */
 export function requireReadable({ unavailable: cause }: AppReleases): void {
   if (cause === undefined) return
   throw new EigenxError(cause.code, cause.shortMessage, cause.details, {
