@@ -44,6 +44,8 @@ export type ImageConfig = ImageUsers & {
   isPrivate?: boolean
   /** Has encrypted layers, for which the CDH needs a key. */
   isEncrypted?: boolean
+  /** A path with an empty PAX value, in one of the layers that were read. Newer guests cannot unpack that layer. */
+  emptyPaxPath?: string
 }
 
 export type ImageFolder = { uid: number; hasFiles: boolean }

@@ -10,7 +10,7 @@ const CONCURRENT_IMAGES = 16
 type ImageConfigs = {
   /** An image that its registry does not give has the value `undefined`. */
   configs: ReadonlyMap<string, ImageConfig | undefined>
-  /** The rate limits and server errors among the causes. */
+  /** The rate limits, server errors and broken connections among the causes. */
   outages: readonly string[]
 }
 export type ReadImageConfig = (reference: ImageReference) => Promise<ImageConfig | undefined>

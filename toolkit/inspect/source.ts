@@ -41,8 +41,6 @@ type Problem = {
   image: string
   kind: Refusal['kind'] | 'missing'
   reason: string
-  /** The image may have valid provenance that this outage of its registry hides. */
-  outage?: string | undefined
 }
 type Sources = {
   row: Row
@@ -75,10 +73,13 @@ export async function sourceRow(
   const find = createFinder(options)
   const digests = new Set(listed.map(digestOf))
   const outages = new Map<string, string>()
+  /** Images that may have provenance which their registry did not deliver. */
+  const unread = new Set<string>()
   const checked = await mapConcurrently(listed, async (image) => {
     const found = await find(image)
     // Also beside a valid bundle: the unread one may name another repository or commit.
     if (found.outage !== undefined) outages.set(image, found.outage)
+    if (found.outage !== undefined || found.isUnread) unread.add(image)
     return checkImage(image, found, digests, options.repositories)
   })
   const sources = checked.flatMap((one) => ('kind' in one ? [] : one))
@@ -93,21 +94,29 @@ export async function sourceRow(
   const details = sources.flatMap((source): Detail[] =>
     Object.entries(source).filter(([, value]) => value !== ''),
   )
+  // A registry must not get an invalid bundle past the verdict by withholding another one.
+  const hasUnsettledFailure = problems.some(
+    ({ kind, image }) => kind === 'failed' && unread.has(image),
+  )
   const conclude = (result: Row['result'], reason: string) => ({
-    row: row('Source', result, reason, { details, required }),
+    row: row('Source', result, reason, { details, required: required || hasUnsettledFailure }),
     sources,
     unattested: missing.map(({ image }) => image),
     outages,
   })
-  // During an outage, the image of the required repository may be one of those that were not read.
-  const certain = problems.filter((one) => !one.outage && !(outages.size > 0 && isReviewable(one)))
+  // The image of the required repository may be one of those that were not read.
+  const certain = problems.filter(
+    (problem) => !unread.has(problem.image) && !(unread.size > 0 && isReviewable(problem)),
+  )
   // A format that this version cannot verify says nothing against the image, even with --repo.
   const failures = certain.filter(({ kind }) =>
     required ? kind !== 'unsupported' : kind === 'failed',
   )
   if (failures.length > 0) return conclude('failed', describe(failures))
   if (problems.length > 0) {
-    const named = problems.filter((one) => one.kind !== 'missing' || certain.includes(one))
+    const hasOwnReason = ({ kind, image }: Problem): boolean =>
+      kind !== 'missing' || (unread.has(image) && !outages.has(image))
+    const named = problems.filter((problem) => hasOwnReason(problem) || certain.includes(problem))
     const unavailable = outages.size > 0 ? describeOutages([...outages.values()]) : ''
     return conclude('unknown', `${unavailable} ${describe(named)}`.trim())
   }
@@ -171,13 +180,13 @@ async function checkImage(
   if (first !== undefined) {
     const { kind } = refusals.find((one) => one.kind === 'failed') ?? first
     const reasons = new Set(refusals.map(({ reason }) => reason))
-    return { image, kind, reason: [...reasons].join('; '), outage }
+    return { image, kind, reason: [...reasons].join('; ') }
   }
   const hasStray = statements.some(({ subjects }) => ![...subjects].some((one) => digests.has(one)))
   if (hasStray && fault === undefined)
-    return { image, kind: 'failed', reason: 'its provenance is for another digest', outage }
+    return { image, kind: 'failed', reason: 'its provenance is for another digest' }
   const reason = outage ?? fault ?? 'no build provenance was found'
-  return { image, kind: 'missing', reason, outage }
+  return { image, kind: 'missing', reason }
 }
 
 /** Parses and verifies each bundle at most once, and loads the verifier for the first one. */

@@ -9,7 +9,8 @@ import { writeFile } from 'node:fs/promises'
 import * as z from 'zod'
 import type { ImageReference } from '../../policy/image.ts'
 import { tryJson } from '../../sdk/bytes.ts'
-import { configInvalid, isEigenxError } from '../../sdk/errors.ts'
+import { errorCode } from '../../sdk/error-code.ts'
+import { configInvalid, EigenxError, isEigenxError } from '../../sdk/errors.ts'
 import type { HttpRequest, HttpResponse } from '../../sdk/http/node-http.ts'
 import { requestWithRetry } from '../../sdk/http/retry.ts'
 import { isSecureUrl } from '../../sdk/loopback.ts'
@@ -35,6 +36,13 @@ const CAUSES: Readonly<Record<number, string>> = {
   404: 'it has no such image',
   429: 'its rate limit is reached',
 }
+/** A registry's ways to say that an image is private, or absent. */
+const DENIALS: readonly number[] = [401, 403, 404]
+/** OpenSSL's codes for a certificate chain that ends at no trusted root. */
+const UNKNOWN_CA = /^UNABLE_TO_(?:GET_ISSUER|VERIFY_LEAF)|SELF_SIGNED/
+const CA_HINT = 'If your company has its own CA, set NODE_EXTRA_CA_CERTS to the CA’s PEM file.'
+const LOGIN_HINT =
+  'Check the reference and `docker login`, or give the configuration with --image-config.'
 const token = z
   .string()
   .regex(/^[!-~]*$/)
@@ -47,7 +55,7 @@ export type Registry = {
   json(path: string): Promise<{ digest: string; value: unknown }>
   /** Writes a blob to a file and verifies it. */
   save(digest: string, file: string): Promise<void>
-  refusal(cause: string): Error
+  refusal(reason: string, cause?: EigenxError): Error
   hasResponded(): boolean
   hasUsedLogin(): boolean
   hasDenied(): boolean
@@ -71,9 +79,10 @@ export function openRegistry(
   const repository = host === DOCKER_REGISTRY && !path.includes('/') ? `library/${path}` : path
   const name = [domain, path].filter(Boolean).join('/')
   const loginFaults = new Set<string>()
-  const refusal = (cause: string): Error =>
-    configInvalid(name, `cannot read the image ${name} from its registry: ${cause}`, {
-      hint: 'Check the reference and `docker login`, or give the configuration with --image-config.',
+  const refusal: Registry['refusal'] = (reason, cause) =>
+    configInvalid(name, `cannot read the image ${name} from its registry: ${reason}`, {
+      hint: cause?.hint === CA_HINT ? CA_HINT : LOGIN_HINT,
+      cause,
     })
   const access = { isAnonymous, hasUsedLogin: false, isDenied: false }
   const endpoint = { access, host, repository, refusal, loginFaults, peer: `the registry ${host}` }
@@ -120,6 +129,17 @@ export function openRegistry(
   }
 }
 
+async function send(request: HttpRequest): Promise<HttpResponse> {
+  try {
+    return await requestWithRetry(request)
+  } catch (error) {
+    if (!isEigenxError(error, 'AGENT_UNREACHABLE')) throw error
+    const { code, shortMessage, details, cause } = error
+    const lacksCa = UNKNOWN_CA.test(errorCode(cause) ?? '')
+    throw lacksCa ? new EigenxError(code, shortMessage, details, { hint: CA_HINT, cause }) : error
+  }
+}
+
 /** Credentials stay with the first origin: layers are often redirected to presigned storage URLs. */
 async function follow(
   { peer, refusal }: Endpoint,
@@ -133,7 +153,7 @@ async function follow(
       ...HEADERS,
       ...(authorization && url.origin === first.origin && { authorization }),
     }
-    const response = await requestWithRetry({
+    const response = await send({
       method: 'GET',
       url: url.href,
       headers,
@@ -158,7 +178,7 @@ function bodyOf(
 ): Uint8Array {
   if (status === 200) return body
   const cause = `${CAUSES[status] ?? 'the request failed'} (HTTP ${status})`
-  access.isDenied = [401, 403, 404].includes(status)
+  access.isDenied = DENIALS.includes(status)
   throw refusal([cause, ...(access.isDenied ? loginFaults : [])].join('; '))
 }
 
@@ -169,16 +189,25 @@ export function statusOf(error: unknown): number | undefined {
   return status === undefined ? undefined : Number(status)
 }
 
-/** A rate limit or a server error says nothing about the image, and a later request may succeed. */
+export const isDenial = (error: unknown): boolean => DENIALS.includes(statusOf(error) ?? 0)
+
+/** No response arrived, or only a part of one. */
+export const isNetworkFailure = (error: unknown): error is EigenxError =>
+  isEigenxError(error, 'AGENT_UNREACHABLE') || isEigenxError(error, 'TIMEOUT')
+
+/** Such a failure says nothing about the image, and a later request may succeed. */
 export function isOutage(error: unknown): boolean {
   const status = statusOf(error) ?? 0
-  return status === 429 || status >= 500
+  const isBusy = status === 408 || status === 429 || status >= 500
+  return isBusy || isNetworkFailure(error) || isNetworkFailure(Object(error).cause)
 }
 
 /** @throws The error itself, unless it is a registry's refusal or a network failure. */
 export function faultOf(error: unknown): string {
   if (!isEigenxError(error)) throw error
-  return error.shortMessage.replace(/\.$/, '')
+  const { shortMessage, hint } = error
+  const text = hint === CA_HINT ? `${shortMessage}. ${hint}` : shortMessage
+  return text.replace(/\.$/, '')
 }
 
 /** @param challenge - `Bearer realm="…",service="…",scope="…"`, or `Basic …`. */
@@ -205,7 +234,7 @@ async function authorize(endpoint: Endpoint, challenge: string): Promise<string 
   for (const [key, value] of Object.entries(wanted)) url.searchParams.set(key, value)
   const grant = { grant_type: 'refresh_token', client_id: 'eigenx-tee', ...wanted }
   const response = await (account?.user === TOKEN_USER
-    ? requestWithRetry({
+    ? send({
         ...JSON_LIMITS,
         method: 'POST',
         url: realm,

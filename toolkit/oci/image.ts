@@ -9,9 +9,8 @@ import { join } from 'node:path'
 import * as z from 'zod'
 import type { ImageReference } from '../../policy/image.ts'
 import type { ImageConfig, ImageFolder } from '../../policy/prepare/container.ts'
-import { isEigenxError } from '../../sdk/errors.ts'
 import type { ImageDepth, RegistryImage } from '../io.ts'
-import { openRegistry, type Registry } from './client.ts'
+import { faultOf, isNetworkFailure, openRegistry, type Registry } from './client.ts'
 import { type FileSystem, openFileSystem } from './file-system.ts'
 import { parseImageConfig } from './image-config.ts'
 import { LayerError, scanLayer } from './layer.ts'
@@ -74,9 +73,9 @@ export async function readImage(
   } catch (error) {
     if (error instanceof LayerError) throw registry.refusal(error.message)
     if (error instanceof z.ZodError) throw registry.refusal('its manifest is malformed')
-    if (!isEigenxError(error, 'AGENT_UNREACHABLE') && !isEigenxError(error, 'TIMEOUT')) throw error
-    if (registry.hasResponded()) throw registry.refusal(error.shortMessage)
-    warn(error.shortMessage)
+    if (!isNetworkFailure(error)) throw error
+    if (registry.hasResponded()) throw registry.refusal(error.shortMessage, error)
+    warn(faultOf(error))
     return undefined
   }
 }
@@ -125,28 +124,34 @@ async function readFiles(
     withLinks,
   }: { volumes: readonly string[]; folders: readonly string[]; withLinks: boolean },
   diffIds: readonly string[] = [],
-): Promise<Pick<ImageConfig, 'passwd' | 'group' | 'filledVolumes' | 'links' | 'folders'>> {
+): Promise<
+  Pick<ImageConfig, 'passwd' | 'group' | 'filledVolumes' | 'links' | 'folders' | 'emptyPaxPath'>
+> {
   const folder = await mkdtemp(join(tmpdir(), 'eigenx-layer-'))
   const file = join(folder, 'layer')
   let saved = ''
+  let emptyPaxPath: string | undefined
   const root = openFileSystem(
     layers.map(({ digest }, index) => async (wanted) => {
       if (saved !== digest) await registry.save(digest, file)
       saved = digest
-      return scanLayer(file, wanted, diffIds[index])
+      const scan = await scanLayer(file, wanted, diffIds[index])
+      emptyPaxPath ??= scan.emptyPaxPath
+      return scan.entries
     }),
   )
   try {
     const [passwd, group] = [await root.read('/etc/passwd'), await root.read('/etc/group')]
     const filledVolumes: string[] = []
     for (const volume of volumes) if (await root.hasFilesIn(volume)) filledVolumes.push(volume)
-    return {
+    const files = {
       passwd,
       group,
       filledVolumes,
       ...(folders.length > 0 && { folders: await readFolders(root, folders) }),
       ...(withLinks && { links: await root.listLinks() }),
     }
+    return emptyPaxPath === undefined ? files : { ...files, emptyPaxPath }
   } finally {
     await rm(folder, { recursive: true, force: true })
   }

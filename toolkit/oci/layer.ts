@@ -28,6 +28,12 @@ export type LayerEntry =
 /** By absolute path, with the directories that are only implied. */
 export type Layer = ReadonlyMap<string, LayerEntry>
 
+export type LayerScan = {
+  entries: Layer
+  /** The first path that has a PAX record without a value, which newer guests refuse (guest-components, issue 1737). */
+  emptyPaxPath: string | undefined
+}
+
 export class LayerError extends Error {
   override readonly name = 'LayerError'
 }
@@ -41,7 +47,7 @@ export async function scanLayer(
   file: string,
   wanted: readonly string[],
   diffId?: string,
-): Promise<Layer> {
+): Promise<LayerScan> {
   // Media types can be wrong, so the content decides.
   const magic = (await buffer(createReadStream(file, { end: 3 }))).toString('hex')
   const [source, archive] = [createReadStream(file), tar.extract({ allowUnknownFormat: true })]
@@ -57,11 +63,13 @@ export async function scanLayer(
   throw new LayerError('a layer is not a tar archive, plain or compressed with gzip or zstd')
 }
 
-async function list(archive: tar.Extract, wanted: readonly string[]): Promise<Layer> {
+async function list(archive: tar.Extract, wanted: readonly string[]): Promise<LayerScan> {
   const entries = new Map<string, LayerEntry>([['/', { type: 'directory' }]])
+  let emptyPaxPath: string | undefined
   for await (const entry of archive) {
     const { name, type, linkname, size = 0 } = entry.header
     const path = posix.resolve('/', name)
+    if (Object.values(paxOf(entry.header)).includes('')) emptyPaxPath ??= path
     if (type === 'directory') entries.set(path, { type, uid: readOwner(entry.header) })
     else if (type === 'symlink' || type === 'link')
       entries.set(path, { type, target: linkname ?? '' })
@@ -74,12 +82,14 @@ async function list(archive: tar.Extract, wanted: readonly string[]): Promise<La
     if (entries.size > MAX_ENTRIES)
       throw new LayerError(`a layer has more than ${MAX_ENTRIES} files`)
   }
-  return entries
+  return { entries, emptyPaxPath }
 }
+
+const paxOf = (header: tar.Headers): Record<string, string> => Object(header).pax ?? {}
 
 /** An id above 2,097,151 is in a PAX record. One that Linux cannot have counts as root. */
 function readOwner(header: tar.Headers): number {
-  const uid = Number(Object(header).pax?.uid ?? header.uid)
+  const uid = Number(paxOf(header).uid ?? header.uid)
   return Number.isInteger(uid) && uid >= 0 && uid <= MAX_UID ? uid : 0
 }
 

@@ -1,5 +1,5 @@
 /** Whether a pod's guest can pull its images, also tomorrow. No finding quotes a login. Pure. @module */
-import { makeFinding } from '../../policy/findings.ts'
+import { makeFinding, quote } from '../../policy/findings.ts'
 import { parseImageReference, repositoryOf } from '../../policy/image.ts'
 import type { ImageConfig } from '../../policy/prepare/container.ts'
 import {
@@ -61,6 +61,7 @@ export function checkPulls(input: PullInput): Finding[] {
       ...checkLogin(image, ofGuest, manifest),
       ...checkEncrypted(image, manifest),
     ]),
+    ...checkLayers(input),
     ...(ofCluster && namedPlatform(data)?.cloud === 'AWS' ? [checkRoom(input, ofCluster)] : []),
   ]
 }
@@ -164,4 +165,13 @@ function checkEncrypted({ name, isEncrypted }: Image, { annotations, pod }: Mani
   if (!isEncrypted || annotations[RUNTIME_HANDLER] !== undefined) return []
   const message = `The node will try to unpack this image’s encrypted layers, and fail with ErrImagePull. The node needs the nydus snapshotter, which our cloud guides turn off, and the pod needs the annotation ${RUNTIME_HANDLER}: ${pod.runtimeClassName ?? 'RUNTIME_CLASS'}.`
   return [makeFinding('warn', 'IMAGE_ENCRYPTED', name, message)]
+}
+
+/** By digest, because two images of one repository have different layers. */
+function checkLayers({ imageConfigs }: PodImages): Finding[] {
+  return Object.entries(imageConfigs).flatMap(([image, { emptyPaxPath }]) => {
+    if (emptyPaxPath === undefined) return []
+    const message = `A guest with guest-components of August 2026 or later fails on this image with "Failed to unpack layer". In one layer, ${quote(emptyPaxPath)} has an empty PAX value, such as the attribute user.overlay.origin that rootless builders leave. Rebuild the image with another builder, or on a newer base image.`
+    return [makeFinding('warn', 'IMAGE_LAYER_UNSUPPORTED', repositoryOf(image), message)]
+  })
 }

@@ -5,7 +5,15 @@
  */
 import * as z from 'zod'
 import type { ImageReference } from '../../policy/image.ts'
-import { faultOf, isOutage, openRegistry, type Registry, statusOf } from './client.ts'
+import {
+  faultOf,
+  isDenial,
+  isNetworkFailure,
+  isOutage,
+  openRegistry,
+  type Registry,
+  statusOf,
+} from './client.ts'
 
 export const SLSA_PROVENANCE = 'https://slsa.dev/provenance/v1'
 const BUNDLE_TYPE = 'application/vnd.dev.sigstore.bundle'
@@ -34,7 +42,9 @@ export type Attached = {
   bundles: unknown[]
   /** Why the list may be incomplete. */
   fault?: string
-  /** A rate limit or a server error, which may have hidden a bundle. */
+  /** The fault is no response about the image. Unlike an outage it may last, as with a registry on a private network. */
+  isUnread?: true
+  /** A rate limit, a server error or a broken connection, which may have hidden a bundle. */
   outage?: string
 }
 
@@ -51,16 +61,22 @@ export function createProvenanceReader(): (
     const session = sessions.get(name) ?? { registry: openRegistry(reference) }
     sessions.set(name, session)
     const { registry, unreachable } = session
-    if (unreachable !== undefined) return { bundles: [], fault: unreachable }
+    if (unreachable !== undefined) return { bundles: [], fault: unreachable, isUnread: true }
     try {
       return await readBundles(registry, await listCandidates(registry, reference.digest))
     } catch (error) {
-      const fault = faultOf(error)
-      if (isOutage(error)) return { bundles: [], outage: fault }
-      if (!registry.hasResponded()) session.unreachable = fault
-      return { bundles: [], fault }
+      const isUnreachable = isNetworkFailure(error) && !registry.hasResponded()
+      if (!isUnreachable) return { bundles: [], ...classifyFailure(error) }
+      session.unreachable = faultOf(error)
+      return { bundles: [], fault: session.unreachable, isUnread: true }
     }
   }
+}
+
+function classifyFailure(error: unknown): Omit<Attached, 'bundles'> {
+  const fault = faultOf(error)
+  if (isOutage(error)) return { outage: fault }
+  return isDenial(error) ? { fault } : { fault, isUnread: true }
 }
 
 /** Those that the index calls bundles come first. */
@@ -90,7 +106,7 @@ async function readBundles(registry: Registry, candidates: Descriptor[]): Promis
       const bundle = await readBundle(registry, entry)
       if (bundle !== undefined) attached.bundles.push(bundle)
     } catch (error) {
-      attached[isOutage(error) ? 'outage' : 'fault'] = faultOf(error)
+      Object.assign(attached, classifyFailure(error))
     }
   }
   return attached

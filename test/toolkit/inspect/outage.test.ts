@@ -1,4 +1,4 @@
-/** A registry's rate limit or server error neither accuses an app nor verifies it. */
+/** A registry's failure neither accuses an app nor verifies it. */
 import { afterAll, afterEach, describe, expect, test } from 'vitest'
 import { parseImageReference } from '../../../policy/image.ts'
 import type { ReadImageConfig } from '../../../toolkit/assessment/overrides.ts'
@@ -27,11 +27,13 @@ afterEach(() => {
   for (const entry of healthy) resources.set(...entry)
 })
 
-/** Adds a first referrer, for which the registry responds with HTTP 500. */
-function attachUnread(digest: string): void {
+/** Adds a first referrer, which the registry does not deliver. */
+function attachUnread(digest: string, response: number | string = 500): void {
   const index = JSON.parse(String(resources.get(`referrers/${digest}`)))
   index.manifests.unshift({ ...index.manifests[0], digest: digestOf(7) })
-  resources.set(`referrers/${digest}`, JSON.stringify(index)).set(`manifests/${digestOf(7)}`, 500)
+  resources
+    .set(`referrers/${digest}`, JSON.stringify(index))
+    .set(`manifests/${digestOf(7)}`, response)
 }
 
 function podOf(...digests: string[]) {
@@ -66,12 +68,15 @@ describe.each([
   }
   const unknown = (status: number) => ({
     ...{ title: 'Not fully verified', exitCode: 1, offered: [] },
-    source: says('unknown', `HTTP ${status}`),
+    source: says('unknown', status === 0 ? 'cannot be reached' : `HTTP ${status}`),
   })
 
   test.each([
     ['the referrers', 429, `referrers/${APP}`],
+    ['the referrers', 408, `referrers/${APP}`],
     ['the bundle', 503, PROVENANCE],
+    ['the bundle', 0, PROVENANCE],
+    ['the image’s configuration', 0, `blobs/${config}`],
     ['the image’s configuration', 520, `blobs/${config}`],
   ])('Source is unknown if the request for %s gets %i', async (_, status, resource) => {
     const accepted = await accept()
@@ -124,6 +129,18 @@ describe.each([
   })
 
   if (flags.repositories.length === 0) return
+  test.each([
+    ['is unreachable', 0, 'cannot be reached'],
+    ['sends an unknown status', 421, 'HTTP 421'],
+  ])('a registry that %s does not fail --repo', async (_, status, reason) => {
+    const accepted = await accept()
+    for (const digest of [APP, DB]) resources.set(`referrers/${digest}`, status)
+    const expected = { exitCode: 1, source: says('unknown', reason) }
+    const result = await run(accepted)
+    expect(result).toMatchObject(expected)
+    expect(await run([...accepted, ...result.offered])).toMatchObject(expected)
+  })
+
   test('accepted digests do not replace --repo', async () => {
     resources.delete(`referrers/${APP}`)
     const { offered, title } = await run()
@@ -132,6 +149,18 @@ describe.each([
     expect(await run(offered)).toMatchObject(unknown(429))
   })
 })
+
+test.each([0, 500, 'a damaged manifest'])(
+  'without flags, an unread bundle (%s) does not verify an image with an invalid one',
+  async (response) => {
+    attachUnread(FORGED, response)
+    const options = { strict: false, repositories: [], bundles: undefined, sigstoreRoot: root }
+    const { report } = await inspect([DISHONEST], options)
+    const source = report.rows.find((row) => row.name === 'Source')
+    expect(source).toMatchObject({ result: 'unknown', required: true })
+    expect(report.exitCode).toBe(1)
+  },
+)
 
 test.each([
   [true, 429],

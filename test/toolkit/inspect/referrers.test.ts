@@ -3,7 +3,7 @@ import { sourceRow } from '../../../toolkit/inspect/source.ts'
 import { createProvenanceReader } from '../../../toolkit/oci/referrers.ts'
 import { listen } from '../../helper/kit.ts'
 import { digestOf, says } from './kit.ts'
-import { BUNDLE_TYPE, startReferrersRegistry } from './sigstore-kit.ts'
+import { BUNDLE_TYPE, REPOSITORY, startReferrersRegistry } from './sigstore-kit.ts'
 
 const EMPTY = 'application/vnd.oci.empty.v1+json'
 const registry = await startReferrersRegistry()
@@ -88,4 +88,17 @@ test('a registry that never responded is not tried for each image', async () => 
   const row = await checkImages(server.url, 100).finally(server.stop)
   expect(row).toMatchObject(says('unknown', '97 more images'))
   expect(server.requests()).toBeLessThan(100)
+})
+
+test('an image of a registry that refuses connections does not fail, and stays reviewable', async () => {
+  const stopped = await startReferrersRegistry()
+  await stopped.stop()
+  const images = [`${stopped.name}@${digest}`]
+  const check = (...repositories: string[]) =>
+    sourceRow(images, true, { repositories }, new Set(images))
+  expect((await check(REPOSITORY)).row).toMatchObject({
+    ...says('unknown', 'cannot be reached'),
+    required: true,
+  })
+  expect(await check()).toMatchObject({ unattested: images, outages: new Map() })
 })

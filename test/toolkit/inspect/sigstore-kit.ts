@@ -143,10 +143,11 @@ export async function createSigstore(kind: 'v1' | 'v2' | 'private' = 'v1') {
 
 /** It has one repository, `app`. */
 export async function startReferrersRegistry() {
-  /** A number is an HTTP status. */
+  /** A number is an HTTP status, or 0 for a connection that ends without one. */
   const resources = new Map<string, string | number>()
   const server = await listen(({ url = '' }, response) => {
     const body = resources.get(url.replace('/v2/app/', '')) ?? 404
+    if (body === 0) return void response.socket?.end('not HTTP\r\n\r\n')
     // The client does not wait that long, and so does not retry.
     if (typeof body === 'number') response.writeHead(body, { 'retry-after': '3600' }).end()
     else response.end(body)

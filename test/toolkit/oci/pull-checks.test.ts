@@ -63,6 +63,7 @@ it.each<[string, string[], Given]>([
     { pod: PULL, sealed: auth('quay.io') },
   ],
   ['a sealed access token of Google', [EXPIRES], { sealed: auth('ghcr.io', 'oauth2accesstoken') }],
+  ['an empty PAX value', ['IMAGE_LAYER_UNSUPPORTED'], { config: { emptyPaxPath: '/etc' } }],
   ['encrypted layers', ['IMAGE_ENCRYPTED'], { config: { isEncrypted: true } }],
 ])('a pod with %s gets the warnings %j', (_, codes, given) => {
   const {

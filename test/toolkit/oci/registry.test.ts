@@ -6,13 +6,15 @@ import { createHash } from 'node:crypto'
 import { once } from 'node:events'
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
+import { createServer as createTlsServer } from 'node:https'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { buffer } from 'node:stream/consumers'
 import tar from 'tar-stream'
-import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest'
+import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { readImage } from '../../../toolkit/oci/image.ts'
 import { parseImageConfig } from '../../../toolkit/oci/image-config.ts'
+import { certify, serverUnder } from '../../kit/extra-roots.ts'
 
 const folder = mkdtempSync(join(tmpdir(), 'registry-'))
 const blobs = new Map<string, Buffer>()
@@ -408,4 +410,48 @@ it('an image is private only if the registry denies an anonymous pull', async ()
       response.writeHead(status).end('{"token":"anybody"}')
     expect(await isPrivate()).toBeUndefined()
   }
+})
+
+it.each([
+  ['', true, '/lib'],
+  ['', false, undefined],
+  ['y', true, undefined],
+])(
+  'finds an empty PAX value only in a layer that it reads anyway (value %j, read: %s)',
+  async (value, links, path) => {
+    const archive = tar.pack()
+    const header = { name: 'lib', pax: { 'SCHILY.xattr.user.overlay.origin': value } }
+    archive.entry(header, '')
+    archive.finalize()
+    const lower = { digest: keep(await buffer(archive)) }
+    const upper = await linkedLayer({
+      'etc/passwd': 'a',
+      'etc/group': 'a',
+      'data/a': 'a',
+      'seed/a': 'a',
+    })
+    const reference = { domain, path: 'acme/app', digest: image([lower, upper]) }
+    expect((await readImage(reference, undefined, { links }))?.config.emptyPaxPath).toBe(path)
+  },
+)
+
+it('names NODE_EXTRA_CA_CERTS for a certificate of an unknown CA', async () => {
+  const storage = createTlsServer(await serverUnder(await certify('Company CA')))
+  await once(storage.listen(0, '127.0.0.1'), 'listening')
+  onTestFinished(() => void storage.close())
+  const location = `https://127.0.0.1:${Object(storage.address()).port}/`
+  const redirect = (part: string): void => {
+    intercept = ({ url }, response) =>
+      url?.includes(part) && response.writeHead(307, { location }).end()
+  }
+  const reference = { domain, path: 'acme/app', digest: image([]) }
+  const hint = expect.stringContaining('NODE_EXTRA_CA_CERTS')
+
+  redirect('/blobs/')
+  await expect(readImage(reference)).rejects.toMatchObject({ hint })
+
+  redirect('/manifests/')
+  const warn = vi.fn()
+  expect(await readImage(reference, warn)).toBeUndefined()
+  expect(warn).toHaveBeenCalledWith(hint)
 })

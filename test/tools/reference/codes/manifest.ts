@@ -30,6 +30,10 @@ export const MANIFEST_CODES: Entries = {
     'The node will try to unpack the image’s encrypted layers, and fail with `ErrImagePull`.',
     'Give the node the nydus snapshotter, and the pod the annotation that the message names.',
   ],
+  IMAGE_LAYER_UNSUPPORTED: [
+    'A layer has an empty PAX value, so a guest with guest-components of August 2026 or later fails with `Failed to unpack layer`. Only the layers that the command downloads anyway are checked.',
+    'Rebuild the image with another builder, or on a newer base image.',
+  ],
   IMAGE_PLACEHOLDER: [
     'The manifest names an image of `simulator.invalid`, which exists only in the simulator.',
     'Name your own image.',
