@@ -11,7 +11,7 @@ export const CLIENT_FLAGS = {
   'avs-address': { kind: 'text', help: 'AVS address; required without --environment' },
   'operator-set-id': { kind: 'integer', help: 'operator set ID (default: 0)' },
   'master-public-key': { kind: 'text', help: 'fail unless the set has this key (192 hex digits)' },
-  'epoch-log-address': { kind: 'text', help: 'EpochLog (default: its CREATE2 address)' },
+  'epoch-log-address': { kind: 'text', help: 'EpochLog (default: version 1, then version 2)' },
   'allocation-manager-address': { kind: 'text', help: 'AllocationManager (default: detected)' },
   'key-registrar-address': { kind: 'text', help: 'KeyRegistrar (default: detected)' },
   help: HELP,

@@ -1,8 +1,8 @@
 /**
  * The operators and master public key behind a `kms-client` command line.
  *
- * The key is the one that the EpochLog certifies. A set of eigenx-kms-go has none there, so a
- * threshold of its operators must report the same key, as Go's client requires.
+ * The key is the one that either version of the EpochLog certifies. A set of eigenx-kms-go has none
+ * there, so a threshold of its operators must report the same key, as Go's client requires.
  * @module
  */
 import { stringify as stringifyToml } from 'smol-toml'
@@ -10,7 +10,7 @@ import * as z from 'zod'
 import { parseStoredEigenxToml } from '../../../helper/config/eigenx-toml.ts'
 import { createQuorumViewer } from '../../../helper/quorum/read-chain.ts'
 import type { OperatorEndpoint, QuorumView } from '../../../helper/quorum/types.ts'
-import { EPOCH_LOG } from '../../../kms/chain/log-contract.ts'
+import { EPOCH_LOG, EPOCH_LOG_V2 } from '../../../kms/chain/log-contract.ts'
 import { findRegistries, parseAddress } from '../../../kms/compat/contracts.ts'
 import type { Given } from '../../../kms/compat/flags.ts'
 import type { Terminal } from '../../../kms/compat/terminal.ts'
@@ -22,7 +22,7 @@ import type { Address } from '../../../sdk/chain/types.ts'
 import { G2_BYTES, thresholdOf } from '../../../sdk/crypto/bls.ts'
 import { EigenxError, isEigenxError, refusalAsNothing } from '../../../sdk/errors.ts'
 import { requestWithRetry } from '../../../sdk/http/retry.ts'
-import { noteUser } from '../../notices.ts'
+import { noteUser, warnUser } from '../../notices.ts'
 import type { CLIENT_FLAGS } from './flags.ts'
 
 export type Connection = Given<typeof CLIENT_FLAGS>
@@ -59,12 +59,16 @@ export async function readOperators(terminal: Terminal, given: Connection): Prom
         ? { allocationManager, keyRegistrar }
         : await findRegistries(reader, set.avs)
     const contracts = { ...set, ...registries }
-    const certified = await readCertified(rpcUrl, chainId, contracts, epochLog)
+    const readLog = (log: Address) => readCertified(rpcUrl, chainId, contracts, log)
+    const certified = await (epochLog ? readLog(epochLog) : findCertified(terminal, readLog))
     const operators = certified ?? (await readAgreed(reader, contracts))
     if (pin !== undefined && !equalBytes(pin, operators.masterPublicKey))
       throw new EigenxError('KEY_MISMATCH', 'the operators’ key is not --master-public-key', {})
     if (certified === undefined && pin === undefined)
-      noteUser(terminal, 'no key in the EpochLog; using the one that the operators agree on')
+      noteUser(
+        terminal,
+        'found no key in the EpochLog; using the one that the operators agree on. Pin the key with --master-public-key.',
+      )
     return operators
   } finally {
     reader.close()
@@ -109,13 +113,35 @@ async function readChainId(url: string): Promise<number> {
   return Number(response.result)
 }
 
-/** @param epochLog - If given, it must certify the key. */
+/** Version 1 comes first, so that an output in version 2 cannot change the key of an older set. */
+async function findCertified(
+  terminal: Terminal,
+  readLog: (log: Address) => Promise<Operators>,
+): Promise<Operators | undefined> {
+  const inVersion1 = await readLog(EPOCH_LOG).catch(missingKeyAsNothing)
+  if (inVersion1 !== undefined) return inVersion1
+
+  return readLog(EPOCH_LOG_V2.address).catch((error: unknown) => {
+    // Scripts of a set on version 2 may use a provider without the log's history.
+    const isUnreadable = isEigenxError(error) && error.code.startsWith('CHAIN_')
+    if (!isUnreadable) return missingKeyAsNothing(error)
+    warnUser(terminal, `version 2 of the EpochLog cannot be read: ${error.shortMessage}`)
+    return undefined
+  })
+}
+
+function missingKeyAsNothing(error: unknown): undefined {
+  const hasNoKey =
+    isEigenxError(error, 'KEY_NOT_READY') || isEigenxError(error, 'CONTRACT_UNEXPECTED')
+  if (!hasNoKey) throw error
+}
+
 async function readCertified(
   rpcUrl: string,
   chainId: number,
   contracts: OperatorContracts,
-  epochLog: Address | undefined,
-): Promise<Operators | undefined> {
+  epochLog: Address,
+): Promise<Operators> {
   const document = {
     // A view does not depend on the app.
     app_id: contracts.avs,
@@ -125,18 +151,11 @@ async function readCertified(
       operator_set_id: contracts.operatorSetId,
       allocation_manager: contracts.allocationManager,
       key_registrar: contracts.keyRegistrar,
-      epoch_log: epochLog ?? EPOCH_LOG,
+      epoch_log: epochLog,
     },
   }
-  try {
-    const view = await createQuorumViewer(parseStoredEigenxToml(stringifyToml(document)))()
-    return { ...view, isGo: false }
-  } catch (error) {
-    const hasNoKey =
-      isEigenxError(error, 'KEY_NOT_READY') || isEigenxError(error, 'CONTRACT_UNEXPECTED')
-    if (hasNoKey && epochLog === undefined) return undefined
-    throw error
-  }
+  const view = await createQuorumViewer(parseStoredEigenxToml(stringifyToml(document)))()
+  return { ...view, isGo: false }
 }
 
 async function readAgreed(reader: ChainReader, contracts: OperatorContracts): Promise<Operators> {
