@@ -56,7 +56,7 @@ const OWN_FLAGS = withVariables({
   config: text('operator.toml with any further settings; flags win, except over its [store]'),
   host: text('address to listen on (default: 0.0.0.0)'),
   'store-key-file': text('key that encrypts the store (default: a new store.key beside it)'),
-  'epoch-log-address': text('EpochLog (default: its CREATE2 address)'),
+  'epoch-log-address': text('EpochLog (default: version 1)'),
   'allocation-manager-address': text('AllocationManager (default: detected)'),
   'key-registrar-address': text('KeyRegistrar (default: detected)'),
 })

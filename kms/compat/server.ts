@@ -53,10 +53,7 @@ async function runIn(folder: string, terminal: Terminal, given: ServerOptions): 
     terminal.err(`warning: ${warning}`)
   if (base.store === undefined && isNew) await prepareStore(folder, config, given)
   if (target !== undefined) {
-    // RPC URLs can hold API keys.
-    await writeFile(target, textOf(document, registries), { flag: 'wx', mode: 0o600 }).catch(() => {
-      throw usage(`${target} exists already or cannot be written; nothing was overwritten`)
-    })
+    await writeConfig(target, textOf(document, registries))
     return terminal.out(`Wrote ${target}. It holds no private key.`)
   }
   const load = async () =>
@@ -66,6 +63,16 @@ async function runIn(folder: string, terminal: Terminal, given: ServerOptions): 
   await serveWith({ file: given.config || undefined, load }, (config, options) =>
     startWithKeys(config, options, keys),
   )
+}
+
+async function writeConfig(path: string, text: string): Promise<void> {
+  try {
+    await mkdir(dirname(path), { recursive: true, mode: 0o700 })
+    // RPC URLs can hold API keys.
+    await writeFile(path, text, { flag: 'wx', mode: 0o600 })
+  } catch {
+    throw usage(`${path} exists already or cannot be written; nothing was overwritten`)
+  }
 }
 
 async function readBase(file: string | undefined): Promise<Document> {

@@ -175,6 +175,12 @@ describe('a command line of eigenx-kms-go', () => {
     },
   )
 
+  it('--write-config creates the file’s folder', async () => {
+    const file = join(root, 'operator', 'operator.toml')
+    expect(await writeConfig(`${USUAL} --write-config ${file}`)).toMatchObject({ code: 0 })
+    expect((await stat(file)).mode & 0o777).toBe(0o600)
+  })
+
   it.each([
     ['', /kms import/],
     ['--genesis', /second master key/],
