@@ -4,7 +4,7 @@ import { loadKmsConfig } from '../config/load.ts'
 import type { KmsConfig } from '../config/operator-toml.ts'
 import { domainOf } from '../config/to-policy.ts'
 import type { BackupOwner, DomainStore } from '../custody/backup.ts'
-import { openStore } from '../custody/open-store.ts'
+import { openStore, WIPE_FAILED } from '../custody/open-store.ts'
 import { stopDeadlineMs } from '../start/context.ts'
 import type { Store } from '../store/store.ts'
 
@@ -26,7 +26,9 @@ export async function withStores<T>(
 }
 
 async function openAsLeader(config: KmsConfig, domain: Domain, cleanup: Cleanup): Promise<Store> {
-  const { store, shared } = await openStore(config, { operator: config.operator.address, domain })
+  const owner = { operator: config.operator.address, domain }
+  const warn = (): unknown => process.stderr.write(`warning: ${WIPE_FAILED}. Is the disk full?\n`)
+  const { store, shared } = await openStore(config, owner, warn)
   cleanup.add(() => store.close())
 
   const lease = await shared?.lead(0)

@@ -13,6 +13,8 @@ import { readStoreKey } from './store-key.ts'
 
 const PASSWORD = { what: "the database's password", field: 'store.password_file', maxBytes: 1024 }
 
+export const WIPE_FAILED = 'old key material could not be overwritten in the store’s files'
+
 export type OpenStore = { store: Store; shared?: SharedStore }
 
 /**
@@ -22,14 +24,14 @@ export type OpenStore = { store: Store; shared?: SharedStore }
 export async function openStore(
   { store: { path, url = '', passwordFile, keyFile } }: Pick<KmsConfig, 'store'>,
   identity: Pick<StoreOwner, 'operator' | 'domain'>,
+  onWipeFailure?: (error: unknown) => void,
 ): Promise<OpenStore> {
   const owner = { ...identity, key: await readStoreKey(keyFile), rng: randomBytes }
   if (path !== undefined) {
     const { openLibsqlStore } = await import('../store/libsql.ts')
     const own = storeFileOf(path, identity.domain)
-    return {
-      store: await migrated(await openLibsqlStore({ ...owner, path: own }), identity.operator, own),
-    }
+    const store = await openLibsqlStore({ ...owner, path: own, onWipeFailure })
+    return { store: await migrated(store, identity.operator, own) }
   }
   const password = passwordFile && (await readSecretFile(passwordFile, PASSWORD)).trim()
   const { openPostgresStore } = await import('../store/postgres.ts')

@@ -19,7 +19,7 @@ import type { Poster } from '../chain/poster.ts'
 import type { KmsConfig, TenantConfig } from '../config/operator-toml.ts'
 import { domainOf } from '../config/to-policy.ts'
 import { startBackups } from '../custody/auto-backup.ts'
-import { openStore } from '../custody/open-store.ts'
+import { openStore, WIPE_FAILED } from '../custody/open-store.ts'
 import { requireSoleInstance } from '../custody/owner.ts'
 import { openEpochNode } from '../epoch/driver.ts'
 import { createKeyService } from '../epoch/key-versions.ts'
@@ -65,7 +65,11 @@ export async function openKey(
   const { config, reader, poster, membership, signer, pause, now } = deps
   const domain = domainOf(config, tenant)
   const log = tenant === undefined ? deps.log : deps.log.child({ platform: tenant.contract })
-  const { store, shared } = await openStore(config, { operator: signer.operator, domain })
+  const { store, shared } = await openStore(
+    config,
+    { operator: signer.operator, domain },
+    (error) => log.warn({ event: 'wipe-failed', ...errorFields(error) }, WIPE_FAILED),
+  )
   deps.cleanup.add(() => store.close())
   const transport = createPeerTransport({ timeoutMs: config.limits.peerTimeoutMs, domain })
   const peers = countPeerCalls(transport, deps.metrics)

@@ -5,9 +5,12 @@
  * - The database is locked exclusively while it is open, so only one process can use it.
  * - A commit waits for the disk on another thread, so key requests are served meanwhile.
  * - Another program's database is refused before anything is changed.
+ * - The WAL is wiped (`wipe-wal.ts`) on opening, after a commit that erases key material, and before
+ *   closing.
  * @module
  */
 import Database from 'libsql/promise'
+import type { Connection, Statement } from './libsql-connection.ts'
 import { createSealer, type StoreOwner } from './seal.ts'
 import {
   claim,
@@ -16,44 +19,39 @@ import {
   createQueue,
   type Engine,
   guard,
+  type Queue,
   SCHEMA,
   STATEMENTS,
   type StatementName,
   storeOver,
 } from './sql.ts'
-import type { Store } from './store.ts'
+import { IS_KEY_MATERIAL, type Store, type Write } from './store.ts'
+import { prepareWalWipe } from './wipe-wal.ts'
+
+const WIPE_RETRY_MS = 60_000
 
 export type LibsqlStoreInput = StoreOwner & {
   /** The database file. Its folder must exist, and also gets the `-wal` file. */
   path: string
-}
-
-/**
- * The part of libsql that the store uses; libsql declares no types. Only `exec`, `prepare` and
- * `all` are asynchronous.
- */
-type Connection = {
-  exec(sql: string): Promise<void>
-  prepare(sql: string): Promise<Statement>
-  close(): void
-}
-/** Parameters go in an array: a single object, even bytes, would be read as named parameters. */
-type Statement = {
-  run(parameters: readonly unknown[]): void
-  get(): unknown
-  all(parameters: readonly unknown[]): Promise<readonly unknown[]>
+  /** Erased key material may still be in the files. The wipe is repeated while the store is open. */
+  onWipeFailure?: ((error: unknown) => void) | undefined
 }
 
 /** @throws STORE_UNAVAILABLE, STORE_CORRUPT */
 export async function openLibsqlStore(input: LibsqlStoreInput): Promise<Store> {
   const sealer = createSealer(input)
   const connection = await guard(() => connect(input.path))
+  const inOrder = createQueue()
+
+  let engine: Engine | undefined
   try {
-    const engine = await guard(() => createEngine(connection))
-    await guard(() => claim(engine, input, sealer))
-    return storeOver(engine, sealer, createQueue())
+    const wipeWal = await guard(() => prepareWalWipe(connection))
+    const plainEngine = await guard(() => createEngine(connection))
+    engine = await withWipes(plainEngine, wipeWal, inOrder, input.onWipeFailure)
+    await inOrder(() => claim(plainEngine, input, sealer))
+    return storeOver(engine, sealer, inOrder)
   } catch (error) {
-    await close(connection).catch(() => undefined)
+    await (engine?.close() ?? close(connection)).catch(() => undefined)
     throw error
   }
 }
@@ -118,4 +116,59 @@ async function createEngine(connection: Connection): Promise<Engine> {
     all: async (name, parameters) => (await prepared.get(name)?.all(parameters)) ?? [],
     close: () => close(connection),
   }
+}
+
+/** A failed wipe fails no operation, because the commit before it is durable. */
+async function withWipes(
+  engine: Engine,
+  wipeWal: () => Promise<void>,
+  inOrder: Queue,
+  onFailure: LibsqlStoreInput['onWipeFailure'],
+): Promise<Engine> {
+  let isErasing = false
+  let isClosed = false
+  let retry: NodeJS.Timeout | undefined
+
+  const wipe = async (): Promise<void> => {
+    if (isClosed) return
+    clearTimeout(retry)
+    await guard(wipeWal).catch((error: unknown) => {
+      retry = setTimeout(() => inOrder(wipe), WIPE_RETRY_MS).unref()
+      onFailure?.(error)
+    })
+  }
+
+  // The last process may have crashed before its wipe, or have been a version without wipes.
+  await wipe()
+
+  return {
+    ...engine,
+    begin: async (writes) => {
+      isErasing = await erasesKeyMaterial(engine, writes)
+      await engine.begin(writes)
+    },
+    commit: async () => {
+      await engine.commit()
+      if (isErasing) await wipe()
+    },
+    close: async () => {
+      // Closing deletes the WAL, whose copies of live shares could then never be overwritten.
+      await wipe()
+      isClosed = true
+      await engine.close()
+    },
+  }
+}
+
+/** A put also erases, if it replaces a stored record. */
+async function erasesKeyMaterial(engine: Engine, writes: readonly Write[]): Promise<boolean> {
+  for (const write of writes) {
+    if (!('name' in write && IS_KEY_MATERIAL[write.name.kind])) continue
+    if (write.type === 'eraseSecret') return true
+
+    const { kind, epoch, id } = write.name
+    const stored = await engine.all('secret', [kind, epoch, id])
+    if (stored.length > 0) return true
+  }
+  return false
 }

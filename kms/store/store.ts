@@ -50,6 +50,21 @@ export type SecretName = {
   id: string
 }
 
+/** Whether an erased record of this kind must also leave the store's files. */
+export const IS_KEY_MATERIAL: Readonly<Record<SecretName['kind'], boolean>> = {
+  'encryption-key': true,
+  'dealer-seed': true,
+  share: true,
+  'imported-share': true,
+  recovery: true,
+  'operator-set': false,
+  'audit-log': false,
+  'used-token': false,
+  release: false,
+  removals: false,
+  'dealt-keys': false,
+}
+
 export type Write =
   | { type: 'setHead'; head: Uint8Array }
   | { type: 'putSecret'; name: SecretName; value: Uint8Array }

@@ -21,6 +21,8 @@ for (let i = Number(first); ; i++) {
   const bytes = uintBE(i, 8)
   await store.commit([
     { type: 'putSecret', name: { kind: 'share', epoch: i, id: 'x' }, value: bytes },
+    // Replaces the last seed, so that a wipe follows every commit.
+    { type: 'putSecret', name: { kind: 'dealer-seed', epoch: 0, id: '' }, value: bytes },
     { type: 'putBlob', bytes },
     { type: 'setHead', head: bytes },
   ])
