@@ -7,7 +7,12 @@
 import { secp256k1 } from '@noble/curves/secp256k1.js'
 import { sha256 } from '@noble/hashes/sha2.js'
 import { keccak_256 } from '@noble/hashes/sha3.js'
-import { createEpochNode, type EpochParts, loadEpochParts } from '../../../kms/epoch/driver.ts'
+import {
+  createEpochNode,
+  type EpochNode,
+  type EpochParts,
+  loadEpochParts,
+} from '../../../kms/epoch/driver.ts'
 import type { EpochOptions } from '../../../kms/epoch/rules/state.ts'
 import { toHex, utf8ToBytes } from '../../../sdk/bytes.ts'
 import type { Address, Hash32, OperatorInfo } from '../../../sdk/chain/types.ts'
@@ -124,6 +129,7 @@ export function createWorld(input: {
       isActing: false,
       hangs: false,
       isSlow: false,
+      sliceMs: 0,
       muted: false,
       skewMs: 0,
       frozenAt: undefined,
@@ -146,6 +152,7 @@ export function createWorld(input: {
     overheard: { terms: new Map(), proposal: undefined, candidate: undefined },
     witness: createWitness(),
     clock: start * 1000,
+    turnMs: TURN_MS,
     timers: [],
     afterPolls: [],
   }
@@ -211,12 +218,32 @@ function sight({ chain, clock }: World, sim: SimNode): string {
   return [chain.head(), sim.restarts, sim.rpc.behind, sim.rpc.down, isRight || clock].join()
 }
 
+const unfinishedPolls = new WeakMap<EpochNode, unknown>()
+
+/** @returns The poll's error, if it has failed. */
+async function poll(world: World, sim: SimNode, node: EpochNode): Promise<unknown> {
+  const seen = sight(world, sim)
+  const polling =
+    unfinishedPolls.get(node) ??
+    (seen === sim.seen ? node.nudge() : node.tick().catch((error: unknown) => error))
+  unfinishedPolls.delete(node)
+  await settle()
+
+  // A slow node's poll can wait for its core, and so for a later turn.
+  const outcome = await (sim.sliceMs > 0 ? Promise.race([polling, 'unfinished']) : polling)
+  sim.seen = outcome === undefined ? seen : ''
+  if (outcome !== 'unfinished') return outcome
+  unfinishedPolls.set(node, polling)
+  return undefined
+}
+
 /**
  * Advances virtual time by `ms`: mines the blocks that are due, and lets every running node poll
  * and act.
  */
 export async function turn(world: World, ms = TURN_MS): Promise<void> {
   world.clock += ms
+  world.turnMs = ms
   if (!world.isBenchmark) noteFaults(world)
   for (const sim of world.nodes) sim.clockReads = 0
   while ((world.chain.now() + 2) * 1000 <= world.clock) world.chain.mine()
@@ -227,11 +254,7 @@ export async function turn(world: World, ms = TURN_MS): Promise<void> {
   for (const sim of world.nodes) {
     const { node } = sim
     if (node === undefined) continue
-    const seen = sight(world, sim)
-    const looked = seen === sim.seen ? node.nudge() : node.tick().catch((error: unknown) => error)
-    await settle()
-    const error = await looked
-    sim.seen = error === undefined ? seen : ''
+    const error = await poll(world, sim, node)
     const isExpected = error instanceof ChainDown || error instanceof Crash
     if (error !== undefined && !isExpected && node.failure() === undefined) throw error
     if (sim.node !== undefined && node.failure() !== undefined) kill(sim)

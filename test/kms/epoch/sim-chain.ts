@@ -53,6 +53,8 @@ export type SimChain = {
   stuck: boolean
   /** No further block becomes final while this is set. */
   finalityStalled: boolean
+  /** So many blocks become final at once. */
+  finalityStep: number
   /** The chain as a node sees it. */
   view(rpc: () => Rpc): { log: EpochLogPort; membership: MembershipPort }
   log: EpochLogPort
@@ -116,7 +118,8 @@ export function createChain(
   })
   const addBlock = (block: Block): void => {
     blocks.push(block)
-    if (!chain.finalityStalled) final = Math.max(final, blocks.length - 1 - depth)
+    const buried = blocks.length - 1 - depth
+    if (!chain.finalityStalled) final = Math.max(final, buried - (buried % chain.finalityStep))
   }
   const includeAll = (transactions: readonly Transaction[]): void => {
     for (const transaction of transactions) transaction(tip())
@@ -185,6 +188,7 @@ export function createChain(
     first: ref(makeBlock(0n, startSeconds - BLOCK_SECONDS)),
     stuck: false,
     finalityStalled: false,
+    finalityStep: 1,
     get members() {
       return sets.at(-1)?.members ?? []
     },

@@ -4,6 +4,7 @@
  */
 import { ATTACK_NAMES } from '../../kms/epoch/byzantine/attacks.ts'
 import { MAINNET_DEPTH } from '../../kms/epoch/mainnet.ts'
+import { slowDown } from './byzantine/pace.ts'
 import { byzantinePlanOf } from './byzantine/plan.ts'
 import { diceOf, type Fault, type FaultKind, LOSS_KINDS, type Plan, planOf } from './plan.ts'
 
@@ -24,7 +25,10 @@ export function familyOf(seed: number): Family {
 
 export function planOfFamily(family: Family, seed: number, slots: number): Plan {
   if (family === 'mixed') return planOf(seed, slots)
-  if (family === 'byzantine') return byzantinePlanOf(seed, slots)
+  if (family === 'byzantine') {
+    const plan = byzantinePlanOf(seed, slots)
+    return seed % 3 === 0 ? slowDown(plan) : plan
+  }
   const dice = diceOf(seed, family)
   const pick = <T>(items: readonly T[]): T => items[dice.below(items.length)] as T
   const isMainnet = family === 'mainnet'

@@ -6,6 +6,7 @@
 import type { Role } from '../../../kms/epoch/byzantine/steps/attack.ts'
 import { drawSteps, pickWith, type Step } from '../../../kms/epoch/byzantine/steps/step.ts'
 import { diceOf, type Plan } from '../plan.ts'
+import type { Pace } from './pace.ts'
 
 export type SlotEvent = {
   kind: 'refresh' | 'outage' | 'lost disk' | 'leave' | 'join' | 'replacement'
@@ -24,6 +25,8 @@ export type Campaign = {
   hasExactLists: boolean
   attemptSeconds: number
   postSeconds: number
+  /** Absent: nodes compute in no time, messages arrive at once, and finality follows each block. */
+  pace?: Pace
 }
 
 export type ByzantinePlan = Plan & { campaign: Campaign }

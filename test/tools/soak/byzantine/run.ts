@@ -19,6 +19,7 @@ import { countFault, countTurn, createReport, type RunReport } from '../report.t
 import { createTrace, type Trace } from '../trace.ts'
 import { beginEvent, type Cast, holdsNewest, isLeaving } from './events.ts'
 import { isExceptedStall, type Limits, limitsOf } from './limits.ts'
+import { applyPace } from './pace.ts'
 import type { ByzantinePlan, SlotEvent } from './plan.ts'
 
 /** One block. */
@@ -60,6 +61,7 @@ export function worldOf({ seed, n, pool, depth, campaign, ...plan }: ByzantinePl
   world.peerTimeoutMs = STEP_MS
   world.chain.members = world.chain.members.slice(0, n)
   if (campaign.hasExactLists) world.options.exactMembers = world.chain.members.map(listedMemberOf)
+  if (campaign.pace) applyPace(world, campaign.pace, n)
   return world
 }
 
@@ -98,7 +100,8 @@ async function startRun(
   const founders = world.nodes.slice(0, plan.n)
   for (const sim of founders) await boot(world, sim)
   const hasKey = (): boolean => founders.every((sim) => holdsNewest(world, sim))
-  if (!(await runUntil(world, hasKey, 100, undefined, STEP_MS))) throw new Error('no DKG')
+  const turns = plan.campaign.pace ? 500 : 100
+  if (!(await runUntil(world, hasKey, turns, undefined, STEP_MS))) throw new Error('no DKG')
   const roles = new Map(
     plan.campaign.attackers.map(({ place, role }) => [nodeAt(world, place), role]),
   )
