@@ -17,6 +17,7 @@ import { dealtKeyWrites, readKeyRecords } from '../memory/dealt-keys.ts'
 import { fallbacksFor } from '../memory/disputes.ts'
 import { learnEncryptionKeys } from '../receive/peer-keys.ts'
 import { isEarly } from '../receive/proposals.ts'
+import { startOfEarlyTurns, trackEarlyTurn } from '../rules/early-turn.ts'
 import { admissionOf, nextCommittee, type View } from '../rules/state.ts'
 import { type KeyChoice, keyOptionsOf, listKeyChoices } from './choose-keys.ts'
 
@@ -32,7 +33,7 @@ export async function proposeTerms(
   await learnEncryptionKeys(cache)
   const stored = await readKeyRecords(deps.store)
   // Another member's proposal arrived meanwhile.
-  if (countAwaited() > known && round.changedAt === undefined) return false
+  if (countAwaited() > known && round.earlyTurn === undefined) return false
   // Use one snapshot of the view: peers verify members and leaves against the set that the terms
   // name.
   const view = runtime.view()
@@ -56,7 +57,7 @@ export async function proposeTerms(
   // A new situation and every second retry get all fallbacks, unless those would change nothing.
   const [fallback, ...others] = listKeyChoices(cache, options)
   const isUseless = isEarly(cache, termsOf(fallback))
-  const fallsBack = !isUseless && (round.changedAt !== undefined || round.tries % 2 === 0)
+  const fallsBack = !isUseless && (round.earlyTurn !== undefined || round.tries % 2 === 0)
   const place = committee.indexOf(self.operator) + Math.floor(round.tries / (isUseless ? 1 : 2))
   const records = fallsBack ? fallback : (others[place % others.length] ?? fallback)
   requireEnoughKeys(cache, records)
@@ -64,7 +65,7 @@ export async function proposeTerms(
   const isOpened = await openOwnAttempt(cache, termsOf(records), records)
   round.tries += 1
   round.proposedIn = situation
-  round.changedAt = undefined
+  round.earlyTurn = undefined
   if (isOpened) round.awaited.clear()
   return isOpened
 }
@@ -110,9 +111,11 @@ export function trackContest(cache: EpochCache): View['contest'] {
   const round = roundOf(cache)
   const situation = describeContest(cache)
   if (situation === undefined) return undefined
-  const now = cache.runtime.deps.clock()
-  if (situation !== round.proposedIn) round.changedAt = Math.min(round.changedAt ?? now, now)
-  return { changedAt: round.changedAt }
+
+  const { deps, self, state } = cache.runtime
+  const hasChanged = round.earlyTurn !== undefined || situation !== round.proposedIn
+  if (hasChanged) round.earlyTurn = trackEarlyTurn(round.earlyTurn, state().attempts, deps.clock())
+  return { earlyFrom: startOfEarlyTurns(round.earlyTurn, self.options) }
 }
 
 /**

@@ -1,6 +1,7 @@
 /** What a node has observed in the open epoch. It is not stored, and ends with that epoch. @module */
 import type { Address, Hash32 } from '../../../sdk/chain/types.ts'
 import type { Dispute } from '../rules/disputes.ts'
+import type { EarlyTurn } from '../rules/early-turn.ts'
 import type { Millis } from '../rules/state.ts'
 
 export type Round = {
@@ -18,9 +19,10 @@ export type Round = {
   returned: Set<Address>
   /** Whether this node has refused a member's proposal because of a leave. */
   hasLeaveConflict: boolean
-  /** The situation in which this node last proposed, and since when the situation has differed. */
+  /** The situation in which this node last proposed. */
   proposedIn?: string | undefined
-  changedAt?: Millis | undefined
+  /** Set once the situation has differed from `proposedIn`. */
+  earlyTurn?: EarlyTurn | undefined
   /** How often this node has tried to propose. */
   tries: number
   /** Since when a reshare has been due, even if none can start. */

@@ -11,7 +11,7 @@ import { isAbsent } from '../../../sdk/protocol/terms.ts'
 import type { Attempt, EpochOptions, Millis, Progress, View } from './state.ts'
 
 /** The longest that an attempt delays others, in multiples of `attemptMs`. */
-const MAX_TIMEOUT_GROWTH = 16
+export const MAX_TIMEOUT_GROWTH = 16
 /** How far the wait for a preferred attempt's next step grows with that attempt's age. */
 const MAX_WAIT_GROWTH = 4
 
@@ -28,14 +28,16 @@ export function trackProgress(
     attempts.map((attempt) => {
       const steps = stepsOf(attempt)
       const known = before.get(attempt.attemptId) ?? { steps, at: attempt.openedAt }
-      const isVerifying = attempt.dealings.some(({ status }) => status === 'unchecked')
-      const hasMoved = (steps > known.steps || isVerifying) && !isOutdated(attempt, keys)
+      const hasMoved = (steps > known.steps || isVerifying(attempt)) && !isOutdated(attempt, keys)
       const latest = hasMoved ? { steps, at: now } : known
       // The minimum covers a clock that was set back.
       return [attempt.attemptId, { ...latest, at: Math.min(latest.at, now) }]
     }),
   )
 }
+
+export const isVerifying = ({ dealings }: Attempt): boolean =>
+  dealings.some(({ status }) => status === 'unchecked')
 
 /** A member has replaced its key, perhaps with its disk: more time may not help this attempt. */
 function isOutdated({ terms }: Attempt, keys: View['keys']): boolean {
