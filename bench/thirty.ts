@@ -15,8 +15,8 @@ import type { Row } from './row.ts'
 
 const BUDGET_SECONDS = 300
 const BUDGET_RATIO = 3
-/** From the DKG's activation to the reshare: time to measure, and to kill a third. */
-const REST_SECONDS = 20
+/** From the DKG's activation to the reshare: time for all to poll, for the app's release, and to kill a third. */
+const REST_SECONDS = 60
 const DEFAULT_POLL_MS = 6000
 const IN_PROCESS_RUNS = 3
 
@@ -81,8 +81,9 @@ async function reshareWithout(devnet: Devnet, down: readonly string[]): Promise<
   await pause(rest)
   const running = operators.filter((operator) => !isDown(operator))
   const from = read(running)
+  // An overloaded operator may drop a connection.
   for (const { url } of running)
-    while (!(await servesAfter(url, genesis.epoch))) {
+    while (!(await servesAfter(url, genesis.epoch).catch(() => false))) {
       if (Date.now() > from.at + 2000 * BUDGET_SECONDS) throw new Error('the reshare did not end')
       await pause(1000)
     }
