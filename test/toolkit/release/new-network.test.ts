@@ -3,6 +3,8 @@ import { afterEach, beforeAll, describe, expect, it, vi } from 'vitest'
 import { parseEigenxToml } from '../../../helper/config/eigenx-toml.ts'
 import { openEnvironment } from '../../../helper/identity/environment.ts'
 import { bytesToHex } from '../../../sdk/bytes.ts'
+import * as appReleases from '../../../sdk/chain/app-releases.ts'
+import { eventMissing } from '../../../sdk/chain/release.ts'
 import { partialSign, publicShareOf } from '../../../sdk/crypto/bls.ts'
 import * as masterKey from '../../../toolkit/chain/master-key.ts'
 import * as networks from '../../../toolkit/network/open.ts'
@@ -282,4 +284,13 @@ it.each([
   expect([code, said]).toEqual([0, expect.stringContaining(warning)])
   expect(said).toContain('move the funds of MNEMONIC')
   expect((await app.run('secrets reseal')).said).not.toContain('still opens')
+})
+
+it('release rotate warns if the providers have pruned the current release', async () => {
+  fakeChain()
+  const unavailable = eventMissing('0x')
+  vi.mocked(appReleases.readAppReleases).mockResolvedValue(Object({ unavailable }))
+  const app = checkout({ 'eigenx.toml': CONFIG })
+  const { said } = await app.run(`release rotate --app-controller ${APP}`)
+  expect(said).toMatch(/releases could not be read.*pruned/s)
 })

@@ -100,7 +100,8 @@ export async function compareReleases(
   own: ReleaseJson,
   now: Date,
 ): Promise<Comparison> {
-  const { current, latest } = await readAppReleases(chain.reader, chain, chain.app)
+  const { current, latest, unavailable } = await readAppReleases(chain.reader, chain, chain.app)
+  if (current === undefined && unavailable !== undefined) throw unavailable
   const releases = current
     ? [current, ...(await readPredecessors(chain, current, MAX_COMPARED))]
     : []

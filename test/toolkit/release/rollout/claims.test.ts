@@ -3,6 +3,7 @@ import { afterEach, describe, expect, it, vi } from 'vitest'
 import { parseAllDocuments } from 'yaml'
 import { parsePod } from '../../../../policy/prepare/pod.ts'
 import * as appReleases from '../../../../sdk/chain/app-releases.ts'
+import { eventMissing } from '../../../../sdk/chain/release.ts'
 import * as appChain from '../../../../toolkit/chain/app-chain.ts'
 import { openCluster } from '../../../../toolkit/release/deploy/cluster.ts'
 import { planGrowth, watchExpansion } from '../../../../toolkit/release/deploy/expansion.ts'
@@ -277,6 +278,7 @@ describe('a claim that the cluster lacks', () => {
       receipts = USED as Json,
       claims = [] as Json,
       liveKinds = [] as string[],
+      onChain = {},
       ...options
     },
   ) {
@@ -286,7 +288,9 @@ describe('a claim that the cluster lacks', () => {
     const current = { ...planPublication(NEW_APP, folder).content, block }
     vi.spyOn(appChain, 'withAppChain').mockImplementation((_, __, work) => work(Object({})))
     vi.spyOn(appChain, 'withProviders').mockImplementation(Object)
-    vi.spyOn(appReleases, 'readAppReleases').mockResolvedValue(Object({ current, latest: block }))
+    vi.spyOn(appReleases, 'readAppReleases').mockResolvedValue(
+      Object({ current, latest: block, ...onChain }),
+    )
     vi.spyOn(appReleases, 'readPreviousRelease').mockResolvedValue(undefined)
     vi.spyOn(keyRecords, 'openReceipts').mockReturnValue(async () => receipts)
     const live = app.objects.filter(({ kind }) => liveKinds.includes(kind))
@@ -326,6 +330,11 @@ describe('a claim that the cluster lacks', () => {
       '',
       expect.stringMatching(/^warning: .*blank disk.*\nwarning: .*write strict = "0.8"/),
     ])
+  })
+
+  it('warns if the providers have pruned the current release', async () => {
+    const onChain = { current: undefined, unavailable: eventMissing('0x') }
+    expect((await check(deployment(), { onChain }))[1]).toMatch(/blank disk.*unknown.*pruned/)
   })
 
   it('only warns without readable receipts', async () => {

@@ -3,6 +3,7 @@ import { afterEach, expect, test, vi } from 'vitest'
 import { PIN_KEYS } from '../../../../policy/judge/release.ts'
 import * as appReleases from '../../../../sdk/chain/app-releases.ts'
 import { PREVIOUS_RELEASE } from '../../../../sdk/chain/previous-release.ts'
+import { eventMissing } from '../../../../sdk/chain/release.ts'
 import * as predecessors from '../../../../toolkit/release/publish/predecessors.ts'
 import { compareReleases } from '../../../../toolkit/release/rollout/key-records.ts'
 import { fakeChain } from '../chain-kit.ts'
@@ -28,6 +29,12 @@ test('if the providers have pruned the earlier releases, the newest secret dates
   vi.mocked(appReleases.readAppReleases).mockResolvedValue(Object({ current, latest: block }))
   const { releasedAt } = await compareReleases(Object({}), Object(sent), new Date('2028-01-01'))
   expect(releasedAt).toBe(setAt.getTime() - 2000)
+})
+
+test('an unreadable current release does not make every receipt another release’s', async () => {
+  const unavailable = eventMissing('0x')
+  vi.spyOn(appReleases, 'readAppReleases').mockResolvedValue(Object({ unavailable }))
+  await expect(compareReleases(Object({}), Object({}), new Date())).rejects.toBe(unavailable)
 })
 
 test('a receipt for the same initdata with other secrets does not count', async () => {
