@@ -1,12 +1,14 @@
-/** Types the commands of the README's "Use it", from the installation of the packed package to a mnemonic and "Verified". */
-import { copyFile, mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
-import { basename, join } from 'node:path'
-import { afterAll, beforeAll, expect, test } from 'vitest'
+/**
+ * Types the commands of the README's "Use it" as another user would, from the installation of the
+ * packed package to a mnemonic and "Verified".
+ */
+import { readFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { afterAll, test as anyTest, beforeAll, expect } from 'vitest'
 import { ROOT } from './kit/child.ts'
-import { pack } from './kit/installed.ts'
+import { createLaptop, type Laptop, PROJECT_PATH_BYTES, runsLaptop, ZSH } from './kit/laptop.ts'
 import { IS_EXTENDED } from './kit/variants.ts'
-import { openTerminal, readSteps, saveFile, type Terminal } from './kit/walkthrough.ts'
+import { readSteps, type Terminal } from './kit/walkthrough.ts'
 import { samplesIn } from './samples/kit.ts'
 
 const TIMEOUT_MS = 900_000
@@ -14,33 +16,26 @@ const FIRST_COMMANDS = /^eigenx-tee (init|deploy) --(?:compose|env-file) .*/gm
 const [COLUMNS, ROWS] = [100, 30]
 /** This test's shell has pipes. */
 const AT_A_TERMINAL = `NO_COLOR=1 script -qec 'stty cols ${COLUMNS}; $&' /dev/null </dev/null | tee $1.txt`
-let home = ''
+const test = anyTest.runIf(runsLaptop)
+const page = await readFile(join(ROOT, 'README.md'), 'utf8')
+const [installation, ...steps] = readSteps(
+  page.split(/^## /m).find((section) => section.startsWith('Use it')) ?? '',
+)
+let laptop: Laptop
 let terminal: Terminal
 let review = ''
 
 beforeAll(async () => {
-  home = await mkdtemp(join(tmpdir(), 'eigenx-tee-readme-'))
-  const tarball = await pack(home)
-  await copyFile(tarball, join(home, basename(tarball)))
-  await mkdir(join(home, 'bin'))
-  await writeFile(join(home, 'bin/kubectl'), '#!/bin/sh\nexit 1\n', { mode: 0o755 })
-  terminal = openTerminal({
-    npm_config_prefix: home,
-    npm_config_prefer_offline: 'true',
-    npm_config_audit: 'false',
-  })
-  // Other tests use the checkout's build, so `npm pack` must not replace it. npm keeps its cache and settings.
-  await terminal.run(`own=$HOME
-    npm() { if [ $1 = pack ]; then echo ${basename(tarball)}; else env HOME=$own npm "$@"; fi; }
-    unset XDG_CONFIG_HOME XDG_STATE_HOME; export HOME=${home} PATH=${home}/bin:$PATH; cd`)
+  laptop = await createLaptop('first-app')
+  await laptop.install(installation?.text ?? '')
+  terminal = await laptop.openTerminal()
 }, TIMEOUT_MS)
 
-afterAll(async () => {
-  terminal?.interrupt()
-  await terminal?.ended
-  terminal?.remove()
-  await rm(home, { recursive: true, force: true })
-}, TIMEOUT_MS)
+afterAll(() => laptop?.close(), TIMEOUT_MS)
+
+/** Through the shell, so that the file has the user's owner and umask. */
+const saveFile = (name: string | number, text: string) =>
+  terminal.run(`cat > ${name} <<'END'\n${text}END`)
 
 /** @returns The output, which ends with the last command's exit code. */
 const run = (commands: string) => terminal.run(`${commands.trim()}\necho "exit code $?"`)
@@ -54,23 +49,19 @@ const fillIn = (commands: string) =>
 test(
   'the README’s commands give a verified app, with one wallet, and no warning but the volume’s',
   async () => {
-    const page = await readFile(join(ROOT, 'README.md'), 'utf8')
-    const steps = readSteps(page.split(/^## /m).find((one) => one.startsWith('Use it')) ?? '')
     const [sample = ''] = samplesIn(page)
     let said = ''
     for (const [index, step] of steps.entries()) {
       const { kind, text } = step
-      if (kind === 'file') saveFile(join(home, 'first-app'), step)
+      if (kind === 'file') await saveFile(step.name, text)
       if (kind !== 'type') continue
       const expected = steps[index + 1]?.kind === 'read' ? (steps[index + 1]?.text ?? '') : ''
       if (text.includes('app.mjs'))
-        await writeFile(
-          join(home, 'first-app/app.mjs'),
-          `${sample}console.log('mnemonic:', mnemonic)`,
-        )
+        await saveFile('app.mjs', `${sample}console.log('mnemonic:', mnemonic)\n`)
       const typed = fillIn(text.replace(FIRST_COMMANDS, AT_A_TERMINAL))
       const code = expected.startsWith('Needs review') ? 1 : 0
-      if (text.includes('sim -- bash')) await terminal.run(text, expected)
+      // The later commands must work in zsh too. The tutorial's test keeps bash.
+      if (text.includes('sim -- bash')) await terminal.run(text.replace('bash', ZSH), expected)
       else said = await terminal.run(`${typed}echo "exit code $?"`, `${expected}exit code ${code}`)
       if (code === 1) review = said
     }
@@ -85,8 +76,17 @@ test(
   TIMEOUT_MS,
 )
 
+test('control: the commands ran as another user, in zsh, in a deep folder, without /dev/shm or a second address', async () => {
+  expect(await run('echo $(id -u) $(umask) # a word')).toContain('65534 077 # a word')
+  expect(await run('printf %s "$PWD" | wc -c')).toContain(`${PROJECT_PATH_BYTES}\n`)
+  expect(await run('test -e /dev/shm')).toContain('exit code 1')
+  expect(await run('ip -brief address show up')).toMatch(
+    /^lo +\w+ +127\.0\.0\.1\/32 *\nexit code 0/m,
+  )
+})
+
 const readOutput = async (path: string) =>
-  (await readFile(join(home, path), 'utf8')).replaceAll('\r', '').trimEnd()
+  (await readFile(join(laptop.home, path), 'utf8')).replaceAll('\r', '').trimEnd()
 
 test('at a terminal, the first deploy and the review show the database’s address, and no password', async () => {
   for (const shown of [await readOutput('first-app/deploy.txt'), review]) {
@@ -161,7 +161,7 @@ test(
   TIMEOUT_MS,
 )
 
-test.runIf(IS_EXTENDED)(
+anyTest.runIf(runsLaptop && IS_EXTENDED)(
   'the folder that published an image returns to the earlier one without a flag',
   async () => {
     expect(await run('eigenx-tee deploy --image simulator.invalid/my-app:1.0')).toMatch(

@@ -20,7 +20,9 @@ test('every entry of a tier names a long test', () => {
 })
 
 test('a long test that needs a system program is in a tier that installs it', () => {
-  const needy = matching(/\/(kit\/browser|system-programs|swtpm|promtool|qemu)\.ts'|runsCluster/)
+  const needy = matching(
+    /\/(kit\/browser|laptop|system-programs|swtpm|promtool|qemu)\.ts'|runsCluster/,
+  )
   expect(needy.filter((path) => !['system', 'extended'].includes(tierOf(path)))).toEqual([])
 })
 

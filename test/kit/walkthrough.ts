@@ -34,8 +34,11 @@ export type Terminal = Child & {
 }
 
 /** A shell that ends with the first command that fails. */
-export function openTerminal(env: Record<string, string>): Terminal {
-  const child = startChild('sh', ['-e'], { types: true, env })
+export function openTerminal(
+  env: Record<string, string>,
+  [shell = '', ...args]: readonly string[] = ['sh', '-e'],
+): Terminal {
+  const child = startChild(shell, args, { types: true, env })
   let isOver = false
   let runs = 0
   void child.ended.then(() => {
