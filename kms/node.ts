@@ -135,6 +135,8 @@ export async function startWithKeys(
       reload: (next) => {
         if (!chain.status.accepting) return
         const { config: applied, needRestart } = reloadConfig(current, next)
+        for (const message of applied.warnings ?? [])
+          if (!current.warnings?.includes(message)) log.warn({ event: 'config-warning' }, message)
         current = applied
         reloadProblem = needRestart.length === 0 ? undefined : { kind: 'restart', needRestart }
         log.level = applied.log.level

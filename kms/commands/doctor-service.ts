@@ -1,5 +1,6 @@
 /** The checks of `kms doctor` that say whether pods get keys, and will after a disk loss. @module */
 import { refusalAsNothing } from '../../sdk/errors.ts'
+import { warnOfTdxMember } from '../config/attested-warnings.ts'
 import { whyAllRequestsAreRefused } from '../config/guest-images.ts'
 import type { KmsConfig } from '../config/operator-toml.ts'
 import { hashPolicy, publishPolicy } from '../config/published-policy.ts'
@@ -27,14 +28,8 @@ export async function checkService(
     text: 'the attestation policy admits a guest image',
     next: `Every pod is refused, because ${refusal}. \`eigenx-tee kms apply\` adopts the guests of a network file.`,
   }
-  const warnings = (config.warnings ?? []).map(
-    (text): ChecklistItem => ({
-      done: false,
-      optional: true,
-      text,
-      next: 'Rebuild, measure and list these guests again: docs/how-to/reference-values.md#hardened-boot.',
-    }),
-  )
+  const tdxMembers = report?.machines.flatMap((machine) => warnOfTdxMember(machine) ?? []) ?? []
+  const warnings = [...(config.warnings ?? []), ...tdxMembers].map((text) => warn(text))
   if (report === undefined) return { quorum: [], service: [allowed, ...warnings] }
   const fileHash = hashPolicy(publishPolicy(config))
   const quorum: ChecklistItem[] = []

@@ -14,6 +14,7 @@ import { configInvalid, type EigenxError } from '../../sdk/errors.ts'
 import { isLoopbackHost } from '../../sdk/loopback.ts'
 import { DEVNET_CHAIN_ID } from '../../sdk/protocol/admission.ts'
 import { PLATFORM_ROWS, PLATFORMS, usesCloudTpm } from '../../sdk/wire/platforms.ts'
+import { findSharedMeasurements } from './attested-warnings.ts'
 import { ConfigSchema } from './schema.ts'
 import { quoteDates } from './toml-dates.ts'
 import { findUnhardenedImages } from './unhardened-images.ts'
@@ -63,7 +64,10 @@ export function parseKmsConfig(text: string): KmsConfig {
 }
 
 export function withWarnings({ warnings: _, ...config }: KmsConfig): KmsConfig {
-  const warnings = findUnhardenedImages(config.attestation)
+  const warnings = [
+    ...findUnhardenedImages(config.attestation),
+    ...findSharedMeasurements(config.epoch.attested?.measurements ?? [], config.attestation),
+  ]
   return warnings.length === 0 ? config : { ...config, warnings }
 }
 

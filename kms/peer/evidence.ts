@@ -1,6 +1,6 @@
 /**
- * Remote attestation between operators: evidence that an operator's encryption key is held in a
- * TEE.
+ * Remote attestation between operators: evidence that a guest with some launch measurement has named
+ * an operator's encryption key. Whether the key stays in that guest depends on the image.
  *
  * The wire format is the 32-byte hash of the freshness block, followed by the evidence as a pod
  * would send it. It needs no signature, so any peer can relay it. Each operator renews its own
@@ -17,6 +17,7 @@ import { type BlockFinder, checkFreshness } from '../../sdk/chain/freshness.ts'
 import type { Address, OperatorInfo } from '../../sdk/chain/types.ts'
 import { verifyOperator } from '../authorize/operator.ts'
 import type { EvidenceDeps } from '../authorize/types.ts'
+import { warnOfTdxMember } from '../config/attested-warnings.ts'
 import type { KmsConfig } from '../config/operator-toml.ts'
 import type { OperatorEncryptionKey, PeerAttestationPort } from '../epoch/ports.ts'
 import { asEigenxError } from '../errors.ts'
@@ -33,6 +34,7 @@ export type OperatorEvidenceDeps = {
   reader: BlockFinder
   /** Unix milliseconds. */
   now: () => number
+  warn: (message: string) => void
 }
 
 export type OperatorEvidence = PeerAttestationPort & {
@@ -66,12 +68,20 @@ export function createOperatorEvidence(deps: OperatorEvidenceDeps): OperatorEvid
   const { attested, source, now } = deps
   const appraisals = new Map<Address, readonly Appraisal[]>()
   const refused = new Set<Address>()
+  const warned = new Set<Address>()
   let own: { key: Uint8Array; until: number; bytes: Promise<Uint8Array> } | undefined
 
   const find = ({ operator, encryptionKey }: OperatorEncryptionKey) =>
     appraisals
       .get(operator)
       ?.find((appraisal) => equalBytes(appraisal.encryptionKey, encryptionKey))
+
+  const warnOnce = (operator: Address, { summary = '' }: Appraisal): void => {
+    const warning = warnOfTdxMember({ operator, shows: summary })
+    if (warning === undefined || warned.has(operator)) return
+    warned.add(operator)
+    deps.warn(warning)
+  }
 
   const refresh = async (
     key: OperatorEncryptionKey,
@@ -97,6 +107,7 @@ export function createOperatorEvidence(deps: OperatorEvidenceDeps): OperatorEvid
     const newest = { ...found, encryptionKey, refreshAt: now() + delayMs }
     const others = (appraisals.get(operator) ?? []).filter((other) => other !== before)
     appraisals.set(operator, [newest, ...others].slice(0, MAX_CACHED_KEYS))
+    warnOnce(operator, newest)
   }
 
   const ownEvidence = async (agent: EvidenceSource) => {

@@ -85,6 +85,7 @@ export async function openKey(
     ownKey: async () =>
       parseEncryptionKey((await node.handler.encryptionKey()) ?? new Uint8Array()),
     fetch: transport.fetchEvidence,
+    warn: (message) => log.warn({ event: 'operator-attestation' }, message),
     reader,
     now,
   })

@@ -1,13 +1,18 @@
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterAll, expect, it } from 'vitest'
+import { afterAll, expect, it, onTestFinished, vi } from 'vitest'
+import * as health from '../../../kms/commands/doctor-health.ts'
+import { checkService } from '../../../kms/commands/doctor-service.ts'
 import { initFolder } from '../../../kms/commands/init.ts'
+import * as status from '../../../kms/commands/status-actions.ts'
 import { findReshareProblems } from '../../../kms/commands/status-actions.ts'
 import { whyAllRequestsAreRefused } from '../../../kms/config/guest-images.ts'
 import { parseKmsConfig } from '../../../kms/config/operator-toml.ts'
 import { reloadConfig } from '../../../kms/config/reload.ts'
+import { domainOf } from '../../../kms/config/to-policy.ts'
 import { backupStateOf } from '../../../kms/custody/backup-status.ts'
+import type { MembershipDeps } from '../../../kms/membership/deps.ts'
 import { describeOutage } from '../../../kms/telemetry/dependencies.ts'
 import { reportStatus } from '../../../kms/telemetry/report.ts'
 import { REPORT } from '../telemetry/sources.ts'
@@ -65,6 +70,38 @@ it.each([
   const entry = `[[attestation.tdx.measurements]]\n${registers.join('')}enforces_initdata = true\n`
   const { warnings = [] } = parseKmsConfig(fresh + entry + more)
   expect(warnings.join().includes('ACPI')).toBe(warns)
+})
+
+const attesting = (byte: string): string =>
+  `\n[epoch]\nattested = { measurements = ["${byte.repeat(48)}"], since = "2027-01-01" }\n`
+const tdxImage = `\n[[attestation.tdx.measurements]]\nmrtd = "${'ab'.repeat(48)}"\nrtmr1 = "${'cd'.repeat(48)}"\nrtmr2 = "${'cd'.repeat(48)}"\n`
+
+it.each([
+  ['SEV-SNP', image],
+  ['TDX', tdxImage],
+])('warns of an operators’ measurement that is also listed for %s pods', (_, guest) => {
+  expect(parseKmsConfig(fresh + guest + attesting('ab')).warnings).toEqual([
+    expect.stringContaining('abababababab… is also listed for pods'),
+  ])
+  expect(parseKmsConfig(fresh + guest + attesting('cd')).warnings).toBeUndefined()
+})
+
+it('kms doctor warns of a shared measurement and of TDX members, and fails for neither', async () => {
+  const [onTdx, onSnp] = [`0x${'01'.repeat(20)}`, `0x${'02'.repeat(20)}`] as const
+  const machines = [
+    { operator: onTdx, shows: 'Intel TDX, launched as 7d', isRefused: false },
+    { operator: onSnp, shows: 'AMD SEV-SNP, launched as 5a', isRefused: false },
+  ]
+  onTestFinished(() => void vi.restoreAllMocks())
+  vi.spyOn(status, 'fetchReport').mockResolvedValue({ ...REPORT, epoch: null, machines })
+  vi.spyOn(health, 'checkTolerance').mockResolvedValue([])
+  const config = parseKmsConfig(fresh + image + attesting('ab'))
+
+  const { service } = await checkService({ domain: domainOf(config) } as MembershipDeps, config)
+  expect(service.filter(({ text }) => text.includes('#operator-attestation'))).toMatchObject([
+    { done: false, optional: true, text: expect.stringContaining('also listed for pods') },
+    { done: false, optional: true, text: expect.stringContaining(`${onTdx} attests with TDX`) },
+  ])
 })
 
 it('kms init copies a member’s delegations without genesis, and never its backup recipients', async () => {

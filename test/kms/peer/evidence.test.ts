@@ -3,6 +3,8 @@ import { beforeAll, describe, expect, it } from 'vitest'
 import { parseAgentEvidence } from '../../../certs/agent/evidence.ts'
 import type { EvidenceSource } from '../../../certs/agent/rest.ts'
 import { createSnpRevocationMemory } from '../../../certs/amd/crl.ts'
+import { reportDataV3 } from '../../../certs/binding/report-data.ts'
+import { createCrlMemory } from '../../../certs/x509/newest-crl.ts'
 import { verifyPod } from '../../../kms/authorize/pod.ts'
 import { startTrail } from '../../../kms/authorize/trail.ts'
 import type { EvidenceDeps } from '../../../kms/authorize/types.ts'
@@ -13,6 +15,7 @@ import { createOperatorEvidence, type OperatorEvidence } from '../../../kms/peer
 import { bytesToHex, concatBytes, toBase64, utf8ToBytes } from '../../../sdk/bytes.ts'
 import type { Address, BlockRef, Hash32, OperatorInfo } from '../../../sdk/chain/types.ts'
 import { parseSecretsRequest } from '../../../sdk/wire/secrets.ts'
+import { tdxAuthority } from '../../certs/intel/kit.ts'
 import type { SnpAuthority } from '../../kit/evidence/snp.ts'
 import { healthyReport } from '../../kit/evidence/snp-report.ts'
 import { authorityOf } from '../../kit/snp-authority.ts'
@@ -74,6 +77,7 @@ const operatorWith = (changes: Changes = {}): OperatorEvidence =>
     fetch: async () => undefined,
     reader: chainAt(),
     now: () => 1000 * TEST_TIME,
+    warn: (message) => expect.fail(message),
     ...changes,
   })
 
@@ -125,6 +129,31 @@ describe('evidence of another operator', () => {
         isRefused: false,
       },
     ])
+  })
+
+  it('is accepted from TDX, and draws one warning', async () => {
+    const intel = await tdxAuthority()
+    const settings = decisionSettings(
+      parseKmsConfig(operatorToml(undefined, '[attestation]\nmethods = ["eigenx-tdx"]')),
+    )
+    const tdx = { anchors: intel.anchors, sources: { crls: createCrlMemory() } }
+    const warnings: string[] = []
+    let shown: Uint8Array | undefined
+    const operator = operatorWith({
+      verifier: () => ({ ...verifier, settings, tdx }),
+      attested: { measurements: ['7d'.repeat(48)], since: 0 },
+      fetch: async () => shown,
+      warn: (message) => void warnings.push(message),
+    })
+
+    for (const key of [keyOf(), keyOf(SHOWER, 8)]) {
+      const reportData = reportDataV3(settings.domain, { ...key, freshnessBlock: FRESH_BLOCK })
+      const issued = await intel.issue({ report: { reportData } })
+      shown = concatBytes(Buffer.from(FRESH_BLOCK.slice(2), 'hex'), issued.wire())
+      await operator.refresh(peer(), key)
+      expect(operator.accepts(key, 0), operator.report()[0]?.shows).toBe(true)
+    }
+    expect(warnings).toEqual([expect.stringContaining(`${SHOWER} attests with TDX`)])
   })
 
   it('stays valid while its operator is unreachable, for at most a day', async () => {
