@@ -10,7 +10,7 @@ import { createCleanup } from '../sdk/node/cleanup.ts'
 import { startBn254 } from '../sdk/protocol/bn254-mcl.ts'
 import type { KmsConfig } from './config/operator-toml.ts'
 import { reloadConfig } from './config/reload.ts'
-import { type GivenKeys, readOperatorKeys } from './custody/signer.ts'
+import { type GivenKeys, type OperatorKeys, readOperatorKeys } from './custody/signer.ts'
 import type { ReleaseKeeper } from './releases/keeper.ts'
 import { startAudit } from './start/audit.ts'
 import { startChain } from './start/chain.ts'
@@ -18,7 +18,7 @@ import { type Context, stopDeadlineMs } from './start/context.ts'
 import { openKeys, runProtocols } from './start/keys.ts'
 import { startMonitor } from './start/monitor.ts'
 import { startReleases } from './start/releases.ts'
-import { startServers } from './start/servers.ts'
+import { type Parts, type Servers, startServers } from './start/servers.ts'
 import { startTokenService } from './start/tokens.ts'
 import { startVerifier } from './start/verifier.ts'
 import type { ReloadProblem } from './telemetry/dependencies.ts'
@@ -55,6 +55,9 @@ export type OperatorOptions = {
   now?: () => number
 }
 
+/** What a reload changes. The parts read it through their context. */
+type Settings = { current: KmsConfig; reloadProblem: ReloadProblem | undefined }
+
 /** @throws EigenxError CONFIG_INVALID, STORE_CORRUPT, STORE_UNAVAILABLE */
 export function startOperator(
   config: KmsConfig,
@@ -66,91 +69,115 @@ export function startOperator(
 /** As {@link startOperator}, with keys passed in memory. */
 export async function startWithKeys(
   config: KmsConfig,
-  { log, now = () => Date.now() }: OperatorOptions,
+  options: OperatorOptions,
   given: GivenKeys,
 ): Promise<RunningOperator> {
   await startMcl()
   if (config.operator.signingCurve === 'bn254') await startBn254()
-  const { signer, signingKey, account } = await readOperatorKeys(config.operator, given)
-  // Metrics are loaded only if there is a listener to serve them.
-  const metrics = config.metrics && (await import('./telemetry/metrics.ts')).createMetrics()
-  const cleanup = createCleanup(stopDeadlineMs(config))
-  let current = config
-  let reloadProblem: ReloadProblem | undefined
-  const context: Context = {
-    config,
-    log,
-    metrics,
-    now,
-    cleanup,
-    current: () => current,
-    reloadProblem: () => reloadProblem,
-  }
+  const operatorKeys = await readOperatorKeys(config.operator, given)
+
+  const settings: Settings = { current: config, reloadProblem: undefined }
+  const context = await createContext(settings, options)
+  const { log, cleanup } = context
+
   try {
-    const chain = startChain(context, account)
-    const verifier = await startVerifier(context, {
-      ...chain.reader,
-      // `releases` is set below. Worker threads call this only once the servers listen.
-      logs: (filter) => releases.withStored.logs(filter),
-    })
-    const keys = await openKeys(context, { chain, verifier, signer })
-    const releases: ReleaseKeeper = await startReleases(
-      context,
-      chain,
-      keys.apps.storeFor('release'),
-    )
-    const tokens = startTokenService({
-      config,
-      store: keys.apps.storeFor('used-token'),
-      log,
-      now,
-      onPoll: (provider, result) => metrics?.jwksPolled(provider, result),
-    })
-    cleanup.add(() => tokens?.stop())
-    const audit = await startAudit(context, { chain, keys, signer })
-    const monitor = startMonitor(context, { chain, verifier, keys, audit, signingKey })
-    const servers = await startServers(context, {
-      chain,
-      verifier,
-      keys,
-      tokens,
-      audit,
-      monitor,
-      releases,
-    })
+    const parts = await startParts(context, operatorKeys)
+    const servers = await startServers(context, parts)
+    const protocols = runProtocols(context, parts.keys, parts.chain)
     const { api, metricsUrl } = servers
-    const protocols = runProtocols(context, keys, chain)
+
     // Reverse order: no new requests, then the protocol, then chain and store.
     cleanup.add(protocols.stop)
     cleanup.add(() => api.close())
     cleanup.add(() => {
-      chain.status.accepting = false
+      parts.chain.status.accepting = false
     })
+
     log.info({ event: 'listening', url: api.url, metricsUrl }, 'operator listening')
     return {
       url: api.url,
       ...(metricsUrl === undefined ? {} : { metricsUrl }),
       address: config.operator.address,
       failed: protocols.failed,
-      reload: (next) => {
-        if (!chain.status.accepting) return
-        const { config: applied, needRestart } = reloadConfig(current, next)
-        for (const message of applied.warnings ?? [])
-          if (!current.warnings?.includes(message)) log.warn({ event: 'config-warning' }, message)
-        current = applied
-        reloadProblem = needRestart.length === 0 ? undefined : { kind: 'restart', needRestart }
-        log.level = applied.log.level
-        verifier.reload(applied)
-        servers.reload(applied)
-        const level = needRestart.length === 0 ? 'info' : 'warn'
-        log[level]({ event: 'reloaded', needRestart }, 'configuration reloaded')
-      },
+      reload: (next) => reload(next, settings, parts, servers, log),
       reportReload: (problem) => {
-        reloadProblem = problem
+        settings.reloadProblem = problem
       },
       stop: cleanup.run,
     }
   } catch (error) {
     return await cleanup.fail(error)
   }
+}
+
+async function createContext(
+  settings: Settings,
+  { log, now = () => Date.now() }: OperatorOptions,
+): Promise<Context> {
+  const config = settings.current
+  return {
+    config,
+    log,
+    // Metrics are loaded only if there is a listener to serve them.
+    metrics: config.metrics && (await import('./telemetry/metrics.ts')).createMetrics(),
+    now,
+    cleanup: createCleanup(stopDeadlineMs(config)),
+    current: () => settings.current,
+    reloadProblem: () => settings.reloadProblem,
+  }
+}
+
+/** Starts everything that requests use. Each part adds its closer to the context's cleanup. */
+async function startParts(
+  context: Context,
+  { signer, signingKey, account }: OperatorKeys,
+): Promise<Parts> {
+  const { config, log, metrics, now, cleanup } = context
+
+  const chain = startChain(context, account)
+  const verifier = await startVerifier(context, {
+    ...chain.reader,
+    // `releases` is set below. Worker threads call this only once the servers listen.
+    logs: (filter) => releases.withStored.logs(filter),
+  })
+
+  const keys = await openKeys(context, { chain, verifier, signer })
+  const releases: ReleaseKeeper = await startReleases(context, chain, keys.apps.storeFor('release'))
+
+  const tokens = startTokenService({
+    config,
+    store: keys.apps.storeFor('used-token'),
+    log,
+    now,
+    onPoll: (provider, result) => metrics?.jwksPolled(provider, result),
+  })
+  cleanup.add(() => tokens?.stop())
+
+  const audit = await startAudit(context, { chain, keys, signer })
+  const monitor = startMonitor(context, { chain, verifier, keys, audit, signingKey })
+  return { chain, verifier, keys, tokens, audit, monitor, releases }
+}
+
+function reload(
+  next: KmsConfig,
+  settings: Settings,
+  { chain, verifier }: Parts,
+  servers: Servers,
+  log: Log,
+): void {
+  if (!chain.status.accepting) return
+
+  const { config: applied, needRestart } = reloadConfig(settings.current, next)
+  for (const message of applied.warnings ?? [])
+    if (!settings.current.warnings?.includes(message))
+      log.warn({ event: 'config-warning' }, message)
+
+  settings.current = applied
+  settings.reloadProblem = needRestart.length === 0 ? undefined : { kind: 'restart', needRestart }
+  log.level = applied.log.level
+  verifier.reload(applied)
+  servers.reload(applied)
+
+  const level = needRestart.length === 0 ? 'info' : 'warn'
+  log[level]({ event: 'reloaded', needRestart }, 'configuration reloaded')
 }

@@ -12,6 +12,7 @@ import type { ChainReader } from '../../sdk/chain/reader.ts'
 import type { Cleanup } from '../../sdk/node/cleanup.ts'
 import { ADMISSION, DEVNET_ADMISSION } from '../../sdk/protocol/admission.ts'
 import { parseEncryptionKey } from '../../sdk/protocol/terms.ts'
+import type { Domain } from '../../sdk/protocol/types.ts'
 import type { EvidenceDeps } from '../authorize/types.ts'
 import { createCheckpointPort, createEpochLogPort } from '../chain/epoch-log-port.ts'
 import type { Pace } from '../chain/pace.ts'
@@ -65,30 +66,24 @@ export async function openKey(
   const { config, reader, poster, membership, signer, pause, now } = deps
   const domain = domainOf(config, tenant)
   const log = tenant === undefined ? deps.log : deps.log.child({ platform: tenant.contract })
-  const { store, shared } = await openStore(
-    config,
-    { operator: signer.operator, domain },
-    (error) => log.warn({ event: 'wipe-failed', ...errorFields(error) }, WIPE_FAILED),
+
+  const owner = { operator: signer.operator, domain }
+  const { store, shared } = await openStore(config, owner, (error) =>
+    log.warn({ event: 'wipe-failed', ...errorFields(error) }, WIPE_FAILED),
   )
   deps.cleanup.add(() => store.close())
+
   const transport = createPeerTransport({ timeoutMs: config.limits.peerTimeoutMs, domain })
   const peers = countPeerCalls(transport, deps.metrics)
   await requireSoleInstance({ domain, membership, peers }, signer.operator, shared)
-  const { attestationAgent } = config.operator
-  const evidence = createOperatorEvidence({
-    verifier: () => {
-      const verifier = deps.verifier()
-      return { ...verifier, settings: { ...verifier.settings, domain } }
-    },
-    attested: config.epoch.attested,
-    source: attestationAgent === undefined ? undefined : sourceOf(attestationAgent),
+
+  const evidence = createEvidence(deps, domain, {
     ownKey: async () =>
       parseEncryptionKey((await node.handler.encryptionKey()) ?? new Uint8Array()),
     fetch: transport.fetchEvidence,
     warn: (message) => log.warn({ event: 'operator-attestation' }, message),
-    reader,
-    now,
   })
+
   const report = ({ level, event, epoch, detail }: EpochReport) =>
     log[level]({ event: 'epoch', epoch, detail }, event)
   const ports: EpochDeps = {
@@ -110,6 +105,7 @@ export async function openKey(
     // The log is walked back from its head, so there is no range to narrow.
     fromBlock: 0n,
   }
+
   const options: EpochOptions = {
     ...epochOptions(config, tenant),
     get exactMembers() {
@@ -119,11 +115,12 @@ export async function openKey(
   const node = await (shared === undefined
     ? openEpochNode(ports, options)
     : openReplica({ ...ports, store: shared }, options))
+
   // Attest now, so that a misconfigured agent is reported before a peer first requests evidence.
   evidence.evidenceOf(signer.operator).catch((error: unknown) => {
     log.warn(errorFields(error), 'no evidence of this machine')
   })
-  const owner = { operator: signer.operator, domain }
+
   const backups = await startBackups({
     store,
     owner,
@@ -132,6 +129,7 @@ export async function openKey(
     log,
   })
   deps.cleanup.add(backups.stop)
+
   const { keyRing, ...protocol } = node
   return {
     domain,
@@ -150,6 +148,29 @@ export async function openKey(
     machines: evidence.report,
     backups: backups.facts,
   }
+}
+
+type EvidenceInput = Parameters<typeof createOperatorEvidence>[0]
+
+/** Attests this operator, and verifies its peers' evidence, for the key of `domain`. */
+function createEvidence(
+  deps: KeyDeps,
+  domain: Domain,
+  ports: Pick<EvidenceInput, 'ownKey' | 'fetch' | 'warn'>,
+): ReturnType<typeof createOperatorEvidence> {
+  const { config, reader, now } = deps
+  const { attestationAgent } = config.operator
+  return createOperatorEvidence({
+    verifier: () => {
+      const verifier = deps.verifier()
+      return { ...verifier, settings: { ...verifier.settings, domain } }
+    },
+    attested: config.epoch.attested,
+    source: attestationAgent === undefined ? undefined : sourceOf(attestationAgent),
+    ...ports,
+    reader,
+    now,
+  })
 }
 
 function epochOptions(

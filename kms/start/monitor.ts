@@ -176,6 +176,7 @@ function reportOf(context: Context, parts: Parts, probed: Probed, isBrief: boole
   const config = current()
   const { chain } = parts
   const { apps, tenants } = parts.keys
+
   const own = reportStatus(
     {
       operator: config.operator.address,
@@ -200,14 +201,17 @@ function reportOf(context: Context, parts: Parts, probed: Probed, isBrief: boole
   )
   const known = { ...own, version: VERSION, policyHash: publishedOf(config).hash }
   if (isBrief && own.status === 'ready' && tenants.length === 0) return known
+
   const dependencies = dependenciesOf(context, parts, probed, own)
   // These explain why an operator waits. They never make a ready one wait.
   const kinds = own.keyVersion === null ? ['clock', 'history'] : ['clock']
   const causes = dependencies.filter(
-    (one) => own.status === 'waiting' && kinds.includes(one.kind) && isProblem(one),
+    (dependency) =>
+      own.status === 'waiting' && kinds.includes(dependency.kind) && isProblem(dependency),
   )
   const reasons = [...causes.map(({ summary }) => summary), ...own.reasons]
   if (isBrief) return { ...known, reasons, dependencies }
+
   const view = probed.survey.view()
   const guests = view.guests
     ?.toSorted((a, b) => a.tolerance - b.tolerance)

@@ -26,14 +26,17 @@ export async function startVerifier(context: Context, reader: ChainReader): Prom
   const { config, log, metrics, now, cleanup } = context
   const anchors = await readAnchors(config.development)
   await createFolders(config)
+
   const seen = createSeenCrls((list) => threads.broadcast(list))
   const threadsOf = (config: KmsConfig) => createThreads({ config, reader, seen, log, now })
   let threads = threadsOf(config)
   cleanup.add(() => threads.close())
+
   const snp = await startSnpService({ config, anchors, log, now, seen })
   cleanup.add(() => snp.stop())
   const tdx = await startTdxService({ config, anchors, log, now, seen })
   cleanup.add(() => tdx?.stop())
+
   const reloadFolders = () => Promise.all([snp.refresh(), tdx?.refresh(), threads.refresh()])
   const refresherOf = (config: KmsConfig) =>
     startRefresher({
@@ -46,6 +49,7 @@ export async function startVerifier(context: Context, reader: ChainReader): Prom
     })
   let refresher = refresherOf(config)
   cleanup.add(() => refresher?.stop())
+
   const vceks = createVcekService({
     config: context.current,
     anchors: anchors.snp,
@@ -54,6 +58,7 @@ export async function startVerifier(context: Context, reader: ChainReader): Prom
     onFetched: (result) => metrics?.collateralUpdated('amd', result),
   })
   cleanup.add(vceks.stop)
+
   return {
     anchors: { snp: anchors.snp, tdx: tdx?.deps.anchors },
     expiries: () => [...snp.expiries(), ...(tdx?.expiries() ?? [])],

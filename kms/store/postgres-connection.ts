@@ -25,6 +25,7 @@ export function createConnection(
   let current: pg.Client | undefined
   let transaction: pg.Client | undefined
   let isClosed = false
+
   const connect = async (): Promise<pg.Client> => {
     if (isClosed) throw new Error('closed')
     const client = createClient(url)
@@ -43,15 +44,18 @@ export function createConnection(
       throw explain(error)
     }
   }
+
   const connected = async (): Promise<pg.Client> => {
     current ??= await connect()
     return current
   }
+
   const discard = (client: pg.Client) => {
     if (client === current) current = undefined
     // Not awaited: the server may be unreachable.
     client.end().catch(() => undefined)
   }
+
   const query = async (text: string, values?: readonly unknown[]): Promise<readonly unknown[]> => {
     const client = transaction ?? (await connected())
     try {
@@ -64,6 +68,7 @@ export function createConnection(
       throw explain(error)
     }
   }
+
   return {
     query,
     begin: async () => {

@@ -16,7 +16,7 @@
 import { randomInt, randomUUID } from 'node:crypto'
 import { toHex } from '../../sdk/bytes.ts'
 import { domainSeparator } from '../../sdk/protocol/digest.ts'
-import { createConnection, TIMEOUT_MS } from './postgres-connection.ts'
+import { type Connection, createConnection, TIMEOUT_MS } from './postgres-connection.ts'
 import { createSealer, type StoreOwner } from './seal.ts'
 import {
   claim,
@@ -77,6 +77,7 @@ export async function openPostgresStore(input: PostgresStoreInput): Promise<Shar
   const inOrder = createQueue()
   const set = toHex(domainSeparator(input.domain)).slice(2, 10)
   const schema = `eigenx_tee_${input.operator.slice(2).toLowerCase()}_${set}`
+
   const awaiting = new Map<string, (response: string) => void>()
   let onNotify: Parameters<SharedStore['watch']>[0] = () => undefined
   const { query, begin, end, close } = createConnection(input, schema, (notice) => {
@@ -86,6 +87,7 @@ export async function openPostgresStore(input: PostgresStoreInput): Promise<Shar
   })
   const run: Engine['all'] = (statement, parameters) =>
     query(STATEMENTS[statement].replaceAll('?', '$'), parameters)
+
   /** The lease's commit counter as this process left it; -1 while it does not lead. */
   let changes = -1
   let isLeaderCommit = false
@@ -111,6 +113,7 @@ export async function openPostgresStore(input: PostgresStoreInput): Promise<Shar
     close,
   })
   const storeIn = (term: number) => storeOver(engineIn(term), sealer, inOrder)
+
   /** The term in which this process leads. */
   let ownTerm = 0
   const resign = (term: number): Promise<void> =>
@@ -120,15 +123,11 @@ export async function openPostgresStore(input: PostgresStoreInput): Promise<Shar
         [term],
       )
     })
+
   try {
     await guard(async () => {
       await begin()
-      // Other replicas may be starting concurrently.
-      await query("SELECT pg_advisory_xact_lock(hashtext('eigenx-tee'))")
-      await query(`CREATE SCHEMA IF NOT EXISTS ${schema}`)
-      const tables = SCHEMA.replaceAll('BLOB', 'BYTEA')
-      await query(tables.replace('place INTEGER', 'place BIGINT GENERATED ALWAYS AS IDENTITY'))
-      await query(SHARED_SCHEMA)
+      await createTables(query, schema)
       await claim({ run, all: run }, input, sealer)
       await end('COMMIT')
     })
@@ -136,6 +135,7 @@ export async function openPostgresStore(input: PostgresStoreInput): Promise<Shar
     await close().catch(() => undefined)
     throw error
   }
+
   return {
     ...storeIn(0),
     in: storeIn,
@@ -184,6 +184,15 @@ export async function openPostgresStore(input: PostgresStoreInput): Promise<Shar
       onNotify = callback
     },
   }
+}
+
+async function createTables(query: Connection['query'], schema: string): Promise<void> {
+  // Other replicas may be starting concurrently.
+  await query("SELECT pg_advisory_xact_lock(hashtext('eigenx-tee'))")
+  await query(`CREATE SCHEMA IF NOT EXISTS ${schema}`)
+  const tables = SCHEMA.replaceAll('BLOB', 'BYTEA')
+  await query(tables.replace('place INTEGER', 'place BIGINT GENERATED ALWAYS AS IDENTITY'))
+  await query(SHARED_SCHEMA)
 }
 
 function leaseOf(row: unknown): Lease {

@@ -129,6 +129,7 @@ export function storeOver(engine: Engine, sealer: Sealer, inOrder: Queue): Store
         return
     }
   }
+
   let isClosed = false
   const commit = async (writes: readonly Write[]): Promise<void> => {
     // A closed engine would still begin a transaction that never ends, and keep the file locked.
@@ -146,12 +147,14 @@ export function storeOver(engine: Engine, sealer: Sealer, inOrder: Queue): Store
       throw error
     }
   }
+
   const all = <T>(
     statement: StatementName,
     parameters: readonly unknown[],
     read: (row: unknown) => T,
   ): Promise<readonly T[]> =>
     inOrder(async () => (await engine.all(statement, parameters)).map(read))
+
   return {
     commit: async (writes) => {
       if (writes.length > 0) await inOrder(() => commit(writes))
