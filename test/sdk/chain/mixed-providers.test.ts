@@ -394,11 +394,13 @@ test.each(ROWS)('every mix of providers: $name', async (row) => {
 
 test.each(ROWS)('a Byzantine provider that joins an empty list: $name', async (row) => {
   const { right, withoutArchives = right } = row
-  for (let hidden = 0, requests = 1; hidden < requests; hidden++) {
-    requests = 0
+  // The first run hides nothing, and counts the requests.
+  for (let hidden = -1, total = 0; hidden < total; hidden++) {
+    let requests = 0
     const hides = (): boolean => requests++ === hidden
     const result = await readThrough(row, ['archive', 'empty list', { hides }])
     expect([right, withoutArchives, REFUSED], `request ${hidden}`).toContainEqual(result)
+    if (hidden < 0) total = requests
   }
 })
 
