@@ -7,6 +7,7 @@ import { DEFAULT_ENV_FILE, DEFAULT_MANIFEST } from '../release/prepare/deploymen
 import { runContainer } from './container.ts'
 import { callSimulator } from './control.ts'
 import { chooseState, findFolderApp } from './find-state.ts'
+import { exemptSimulatorFromProxy } from './no-proxy.ts'
 import { readEnvironment, runCommand } from './run.ts'
 import { markPrompt } from './shell-prompt.ts'
 import {
@@ -70,6 +71,8 @@ export async function runWithPod(
     await warnOfCopy(io, state)
   }
   if (engine !== undefined) return runContainer({ engine, state, container }, command)
+
+  exemptSimulatorFromProxy()
   // Otherwise the shell of `sim -- bash` would pass on the secrets of an earlier pod.
   const earlier = pod ? listInherited(pod, inherited()) : []
   return runCommand(command, {
