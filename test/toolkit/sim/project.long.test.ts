@@ -9,10 +9,14 @@ import {
   writeFileSync,
 } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
-import { expect, onTestFinished, test } from 'vitest'
+import { dirname, join } from 'node:path'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { locateCli } from '../../../scripts/checkout/programs.ts'
 import { startChild } from '../../kit/child.ts'
+import { once } from 'node:events'
+import { type AddressInfo, createServer, type Socket } from 'node:net'
+import { APP, configOf } from '../release/kit.ts'
+import { helperSocketOf } from '../../../toolkit/sim/socket-folder.ts'
 
 const readAll = (folder: string): string =>
   readdirSync(folder, { recursive: true, withFileTypes: true })
@@ -20,14 +24,26 @@ const readAll = (folder: string): string =>
     .map(({ parentPath, name }) => readFileSync(join(parentPath, name), 'latin1'))
     .join('\n')
 
+/** From Node 22.21 on, these variables send `fetch` to the proxy. */
+async function startProxy() {
+  const onConnection = vi.fn((socket: Socket) => void socket.destroy())
+  const server = createServer(onConnection)
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  onTestFinished(() => void server.close())
+  const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
+  const env = { NODE_USE_ENV_PROXY: '1', http_proxy: url, no_proxy: 'intranet', NO_PROXY: '' }
+  return { env, onConnection }
+}
+
 test('the project gets no key that opens .env, and keeps its wallet when it moves', async () => {
   const home = mkdtempSync(join(tmpdir(), 'sim-'))
   onTestFinished(() => rmSync(home, { recursive: true }))
   const cli = await locateCli()
+  const proxy = await startProxy()
   const sim = async (project: string, keys = 'keys') => {
     const app = 'echo "got $TOKEN/$PYTHONUNBUFFERED/$EIGENX_PRIVATE_KEY/"'
     const script = `cd '${join(home, project)}'; exec "$@" sim --operators 2 -- sh -c '${app}'`
-    const env = { HOME: home, XDG_STATE_HOME: join(home, keys) }
+    const env = { HOME: home, XDG_STATE_HOME: join(home, keys), ...proxy.env }
     const child = startChild('sh', ['-ec', script, 'sh', process.execPath, cli], { env })
     onTestFinished(child.remove)
     return { code: await child.ended, output: child.output() }
@@ -47,11 +63,19 @@ test('the project gets no key that opens .env, and keeps its wallet when it move
   const state = readAll(join(home, 'a/.eigenx-sim'))
   expect([...keys, 'production-value'].filter((text) => state.includes(text))).toEqual([])
 
-  renameSync(join(home, 'a'), join(home, 'b'))
-  expect(await sim('b', 'lost')).toEqual({
+  const deep = 'too deep for a socket '.padEnd(120, 'x')
+  renameSync(join(home, 'a'), join(home, deep))
+  expect(await sim(deep, 'lost')).toEqual({
     code: 2,
     output: expect.stringContaining('are missing'),
   })
   const wallet = /0x\w{40} has 100 ether/.exec(output)?.[0] ?? expect.unreachable()
-  expect((await sim('b')).output).toContain(wallet)
+  expect((await sim(deep)).output).toContain(wallet)
+  rmSync(dirname(helperSocketOf(join(home, deep, '.eigenx-sim'))), { recursive: true })
+  expect(proxy.onConnection).not.toHaveBeenCalled()
+
+  // Without a terminal, the sample app does not replace a broken manifest.
+  writeFileSync(join(home, 'eigenx.toml'), configOf(APP))
+  writeFileSync(join(home, 'pod.yaml'), 'spec: [unclosed')
+  expect(await sim('.')).toEqual({ code: 2, output: expect.stringContaining('CONFIG_INVALID') })
 }, 300_000)

@@ -1,7 +1,7 @@
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: the manifests have placeholders
 import { describe, expect, it } from 'vitest'
 import { parseEigenxToml } from '../../../helper/config/eigenx-toml.ts'
-import { readSource } from '../../../toolkit/sim/source.ts'
+import { isManifestValid, readSource } from '../../../toolkit/sim/source.ts'
 import {
   describeCopy,
   describeOtherFiles,
@@ -39,6 +39,14 @@ describe('the simulator’s own app', () => {
     const { text } = await checkout().run('secrets set TOKEN --provider eigenx', 'a-real-value')
     const [reference] = /sealed\.[\w.-]+/.exec(text) ?? []
     expect((await read(`{ name: A, value: ${reference} }`)).standIns).toEqual(['TOKEN'])
+  })
+
+  it.each([
+    [true, podOf(0, '{ name: A, value: sealed.TOKEN }')],
+    [false, 'spec: [unclosed'],
+  ])('has a valid manifest (%s), whatever .env holds', async (isValid, yaml) => {
+    const io = readerOf({ 'eigenx.toml': configOf(APP), '.env': 'A="unclosed', 'pod.yaml': yaml })
+    expect(await isManifestValid(io, { project: '.' })).toBe(isValid)
   })
 
   it('needs every value before "init"', async () => {
