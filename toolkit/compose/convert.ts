@@ -29,7 +29,7 @@ import {
   type PodSettings,
   refuseHostAccess,
 } from './settings.ts'
-import { listOverrideFiles, variableOrigin } from './sources.ts'
+import { listOverrideFiles, SIMULATOR_KEY, variableOrigin } from './sources.ts'
 import { orderDependencies, reportOrder, reportRestarts } from './start.ts'
 import { listUnanswered, markPrograms, type Unanswered } from './unanswered.ts'
 import { formatVariables, importDotenv, loadDotenv, readVariables } from './variables.ts'
@@ -134,6 +134,12 @@ function convert(root: Reader): Draft | undefined {
     return root.refuse(
       file,
       'This is not a Compose file: it has no "services" at the start of a line.',
+    )
+  const simulatorMark = file.entries?.get(SIMULATOR_KEY)
+  if (simulatorMark)
+    return root.refuse(
+      simulatorMark,
+      'This file has the simulator’s settings, and may have its secrets. Merge your Compose files again, without "sim run".',
     )
   loadDotenv(root)
   const top = root.fields(file, TOP_KEYS)

@@ -29,6 +29,8 @@ export type Source = {
 }
 
 export const DOTENV = '.env'
+/** Marks the override file of `sim run`, and so every file into which Compose has merged it. */
+export const SIMULATOR_KEY = 'x-eigenx-simulator'
 
 export const toId = (path: string): string => path.replaceAll('$', '$$$$')
 export const childId = (folder: string, name: string): string =>

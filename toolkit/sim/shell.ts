@@ -4,6 +4,7 @@ import { shellWord } from '../../sdk/node/shell.ts'
 import { type Io, UsageError } from '../io.ts'
 import { noteUser, tellUser } from '../notices.ts'
 import { DEFAULT_ENV_FILE, DEFAULT_MANIFEST } from '../release/prepare/deployment.ts'
+import { runCompose } from './compose/run.ts'
 import { runContainer } from './container.ts'
 import { callSimulator } from './control.ts'
 import { chooseState, findFolderApp } from './find-state.ts'
@@ -75,8 +76,12 @@ export async function runWithPod(
   exemptSimulatorFromProxy()
   // Otherwise the shell of `sim -- bash` would pass on the secrets of an earlier pod.
   const earlier = pod ? listInherited(pod, inherited()) : []
+  const removed = Object.fromEntries(earlier.map((name) => [name, undefined]))
+  const composeStatus = container === '' ? await runCompose(io, state, command, removed) : undefined
+  if (composeStatus !== undefined) return composeStatus
+
   return runCommand(command, {
-    ...Object.fromEntries(earlier.map((name) => [name, undefined])),
+    ...removed,
     ...markPrompt(command),
     ...(await readEnvironment(state, 'environment', container)),
   })

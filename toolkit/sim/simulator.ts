@@ -258,12 +258,12 @@ export async function createSimulator(
   }
   const funded = await fundIfNew().catch(() => [])
   await pace('rest')
+  const runningPod = () => pod ?? { initdata: app.initdata, socketPath, brokerUrl: '' }
   const environment = async (container: string, isProcess: boolean) => {
-    const running = pod ?? { initdata: app.initdata, socketPath, brokerUrl: '' }
     const variables = await containerEnvironment(
       app.initdata,
       container,
-      isProcess ? running : undefined,
+      isProcess ? runningPod() : undefined,
     )
     return isProcess && volume ? volume.localize(variables) : variables
   }
@@ -283,6 +283,7 @@ export async function createSimulator(
     report,
     environment,
     endpointOf,
+    runningPod,
     socketPath,
     started: [...started, ...funded],
   }

@@ -108,6 +108,7 @@ export function addSimCommands(program: Command, { io, exit }: Context): void {
       help(
         'Exits with the command’s exit code.',
         '$ eigenx-tee sim run -- node app.js',
+        '$ eigenx-tee sim run -- docker compose up',
         '$ eigenx-tee sim run --engine docker -- -p 127.0.0.1:8080:8080 my-app',
       ),
     )
