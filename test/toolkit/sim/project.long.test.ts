@@ -1,4 +1,6 @@
 /** What `sim -- COMMAND` leaves in a project, and gives its command. */
+
+import { once } from 'node:events'
 import {
   mkdirSync,
   mkdtempSync,
@@ -8,15 +10,14 @@ import {
   rmSync,
   writeFileSync,
 } from 'node:fs'
+import { type AddressInfo, createServer, type Socket } from 'node:net'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { locateCli } from '../../../scripts/checkout/programs.ts'
-import { startChild } from '../../kit/child.ts'
-import { once } from 'node:events'
-import { type AddressInfo, createServer, type Socket } from 'node:net'
-import { APP, configOf } from '../release/kit.ts'
 import { helperSocketOf } from '../../../toolkit/sim/socket-folder.ts'
+import { startChild } from '../../kit/child.ts'
+import { APP, configOf } from '../release/kit.ts'
 
 const readAll = (folder: string): string =>
   readdirSync(folder, { recursive: true, withFileTypes: true })
