@@ -187,3 +187,11 @@ test('release diff shows a new order of a probe’s words, and of the containers
   )
   expect(await diffOf({}, { isReversed: true })).toContain('+ policy.containers "db"')
 })
+
+test.each([
+  [['127.0.0.1 app', '127.0.0.1 db'], /^only the order/],
+  [['127.0.0.1 db', '10.6.6.6 db'], /-> 10.6.6.6 db, 127.0.0.1 db$/],
+])('a new order of the aliases %j is spelled out only if it can matter', (old, line) => {
+  const difference = { path: ['guard', 'hosts'], old, next: old.toReversed() }
+  expect(describeDifferences([difference], showUnflagged).join()).toMatch(line)
+})

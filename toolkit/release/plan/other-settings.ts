@@ -162,10 +162,18 @@ const listNew = (settings: readonly Difference[], name: Difference, show: ShowVa
 function describe({ path, old, next }: Difference, show: ShowValue): string {
   const switched = describeSwitch(path, next)
   if (switched !== undefined) return switched
+  if (reordersServices({ path, old, next })) return 'only the order of the host aliases changes'
   const [from, to] = [old, next].map((value) => showSetting(path, value, show))
   if (from === undefined || to === undefined) return `${labelOf(path)} changes`
   const isWhole = from === format(path, old) && to === format(path, next)
   return `${labelOf(path)} ${(isWhole && describeItems({ path, old, next })) || `${from} -> ${to}`}`
+}
+
+/** Each Compose service is an alias of localhost. Among several addresses, the order can decide which one a name gets. */
+function reordersServices({ path, old, next }: Difference): boolean {
+  if (path.join('.') !== 'guard.hosts' || !Array.isArray(old) || !Array.isArray(next)) return false
+  const areLocal = next.every((alias) => textOf(alias).startsWith('127.0.0.1 '))
+  return areLocal && isDeepStrictEqual(old.toSorted(), next.toSorted())
 }
 
 /** For a list that keeps some items in their order: only the others, as in `- CAP_KILL + CAP_LEASE`. */

@@ -14,7 +14,7 @@ const SIGNS = { add: '+', remove: '-', change: '~', unknown: '?' } as const
 const REPEAT = 'The transactions stay on chain; run the command again to keep waiting.'
 const SEE_VALUES = 'To see every value, run this command at a terminal outside CI, with --dry-run'
 const SEE_REFUSED = `${SEE_VALUES} ${CREDENTIAL_FLAG}.`
-const SEE_WITHHELD = `${SEE_VALUES}. Once the release is published, run "eigenx-tee release diff old/ release/".`
+const SEE_WITHHELD = `${SEE_VALUES}. Once the release is published, get the earlier release folder from git, and run "eigenx-tee release diff old/ release/".`
 export const ENDINGS: Readonly<Record<Outcome['status'], readonly [ExitCode, string?]>> = {
   final: [0],
   stopped: [0],
