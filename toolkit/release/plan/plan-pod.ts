@@ -12,9 +12,10 @@ import { toWorkload } from '../../assessment/workload.ts'
 import type { Change } from '../../chain/changes.ts'
 import { needs } from '../../chain/confirmations.ts'
 import { type FileContents, parseDisclosedFiles } from '../../chain/disclosed-files.ts'
-import { DISCLOSED_FILES, DISCLOSURE, declaredEnv } from '../../chain/release-info.ts'
+import { DISCLOSED_FILES, declaredEnv } from '../../chain/release-info.ts'
 import { findCredential } from '../../secrets/detector.ts'
 import type { Settings } from '../folder/base.ts'
+import { isDisclosed } from '../folder/disclosure.ts'
 import { COMMAND_LINE } from '../folder/host-access.ts'
 import { listAccounts, listPlainValues, type PlainValue } from '../folder/plain-values.ts'
 import { findInitdata, findOwnInitdata, isOwnInitdata, type KnownPod } from './known-pod.ts'
@@ -27,6 +28,14 @@ import { type Render, withValues } from './shown-values.ts'
 
 export const PUBLIC_MARK = '  (public)'
 
+/** The replaced release and the planned one, each with its initdata if that is known. */
+type Upgrade = {
+  current: ReleaseContent | undefined
+  content: ReleaseContent
+  before: Initdata | undefined
+  after: Initdata | undefined
+}
+
 /** @param current - The release that the plan replaces, whose record has the settings `recorded`. */
 export function explainPod(
   { content, changes }: Plan,
@@ -35,58 +44,84 @@ export function explainPod(
   recorded?: Settings,
 ): Plan {
   if (changes.length === 0) return { content, changes }
+
   const before = current && (findOwnInitdata(current, known) ?? findInitdata(current, []))
   const after = findInitdata(content, known)
-  const images = [
-    ...known.flatMap(({ tags = {} }) => Object.entries(tags)),
-    ...[after, before]
-      .flatMap((one) => (one ? toWorkload(one).images : []))
-      .map((image) => [repositoryOf(image), image.split('@')[1]]),
-    ...[content, current].map((one) => [one?.registry, one?.imageDigest]),
+  const upgrade = { current, content, before, after }
+  const accounts = listNamedAccounts(upgrade, known)
+
+  const explained = explainLines(changes, upgrade, known, accounts)
+  if (after === undefined) return { content, changes: explained }
+
+  const oldValues = before ? listPlainValues(before, filesOf(current), accounts) : []
+  const values = listPlainValues(after, filesOf(content), accounts)
+  const isOldSidecarKnown = before || recorded || !current
+  const lines = [
+    ...explained.map((line) => explainProbe(line, after, values)),
+    ...(isOldSidecarKnown ? compareSidecars(before, after, recorded) : []),
+    ...warnOfPlainPorts(after),
+    ...describeValues(upgrade, oldValues, values),
   ]
-  const [oldFiles, files] = [filesOf(current), filesOf(content)]
+
+  const areBothKnown = before !== undefined && isOwnInitdata(content, after)
+  return { content, changes: areBothKnown ? withOtherSettings(lines, before, after) : lines }
+}
+
+/** The detector knows a bare private key only by its address, which either release may name. */
+function listNamedAccounts(
+  { current, content, before, after }: Upgrade,
+  known: readonly KnownPod[],
+): string[] {
   const releases = current ? [current, content] : [content]
-  const accounts = listAccounts([
+  return listAccounts([
     ...releases.flatMap((release) => Object.values(declaredEnv(release))),
-    ...[before, after].flatMap((one) => Object.values(one?.data ?? {})),
-    ...[...oldFiles.values(), ...files.values()].map(String),
+    ...[before, after].flatMap((initdata) => Object.values(initdata?.data ?? {})),
+    ...releases.flatMap((release) => [...filesOf(release).values()].map(String)),
     // The pinned files of an undisclosed release are only in its manifest.
     ...known.flatMap(({ podYaml }) => podYaml ?? []),
   ])
+}
+
+/** Rewords the lines that the releases' records alone have given. */
+function explainLines(
+  lines: readonly Change[],
+  { current, content, before, after }: Upgrade,
+  known: readonly KnownPod[],
+  accounts: readonly string[],
+): Change[] {
+  const releases = current ? [current, content] : [content]
   const isGuarded = after !== undefined && readGuardTable(after.data) !== undefined
-  const named = changes.map((change): Change => {
-    const { detail, ...rest } = change
-    if (change.subject === 'variable') return explainPublicEnv(change, releases, accounts)
-    // With guarded start, containers get these secrets too.
-    if (isGuarded && change.subject === 'secret' && detail === 'app-only') return rest
-    const name =
-      change.subject === 'image' && images.find(([, digest]) => digest === change.name)?.[0]
-    return name ? { ...rest, detail: name } : change
-  })
-  if (after === undefined) return { content, changes: named }
-  const [wasPublic, isPublic] = [current, content].map(
-    (one) => one?.publicEnv[DISCLOSURE] !== undefined,
-  )
-  const old = before ? listPlainValues(before, oldFiles, accounts) : []
-  const next = listPlainValues(after, files, accounts)
-  const values =
-    before !== undefined || isPublic
-      ? compareValues(old, next, {
-          isPublic,
-          becomesPublic: isPublic && !wasPublic,
-        })
-      : current === undefined
-        ? []
-        : describeIncomparable(next)
-  const sidecar = before || recorded || !current ? compareSidecars(before, after, recorded) : []
-  const lines = [
-    ...named.map((line) => explainProbe(line, after, next)),
-    ...sidecar,
-    ...warnOfPlainPorts(after),
-    ...values,
+  // The first name of a digest counts, so tags come first.
+  const imageNames = [
+    ...known.flatMap(({ tags = {} }) => Object.entries(tags)),
+    ...[after, before]
+      .flatMap((initdata) => (initdata ? toWorkload(initdata).images : []))
+      .map((image) => [repositoryOf(image), image.split('@')[1]]),
+    ...[content, current].map((release) => [release?.registry, release?.imageDigest]),
   ]
-  if (!before || !isOwnInitdata(content, after)) return { content, changes: lines }
-  return { content, changes: withOtherSettings(lines, before, after) }
+
+  return lines.map((line) => {
+    const { detail, ...bare } = line
+    if (line.subject === 'variable') return explainPublicEnv(line, releases, accounts)
+    // With guarded start, containers get these secrets too.
+    if (line.subject === 'secret' && detail === 'app-only' && isGuarded) return bare
+    if (line.subject !== 'image') return line
+
+    const [name] = imageNames.find(([, digest]) => digest === line.name) ?? []
+    return name ? { ...bare, detail: name } : line
+  })
+}
+
+function describeValues(
+  { current, content, before }: Upgrade,
+  oldValues: readonly PlainValue[],
+  values: readonly PlainValue[],
+): Change[] {
+  const isPublic = isDisclosed(content)
+  const becomesPublic = isPublic && !isDisclosed(current)
+  if (before !== undefined || isPublic)
+    return compareValues(oldValues, values, { isPublic, becomesPublic })
+  return current === undefined ? [] : describeIncomparable(values)
 }
 
 export const withoutMark = (detail = ''): string =>
@@ -152,22 +187,25 @@ function explainPublicEnv(
 function compareValues(
   before: readonly PlainValue[],
   after: readonly PlainValue[],
-  { isPublic, becomesPublic }: Record<'isPublic' | 'becomesPublic', boolean | undefined>,
+  { isPublic, becomesPublic }: Record<'isPublic' | 'becomesPublic', boolean>,
 ): Change[] {
-  const earlier = new Map(before.map((one) => [one.name, one]))
+  const earlier = new Map(before.map((value) => [value.name, value]))
   const kept = new Set(after.map(({ name }) => name))
+
   const changes = after.flatMap((next): Change[] => {
     const { subject, name, value, isSealed } = next
     const old = earlier.get(name)
     const isSame = old?.value === value
     // Secrets have their own lines, so a first release need not repeat them.
     if (isSealed ? isSame || before.length === 0 : isSame && !becomesPublic) return []
+
     const values = old === undefined || isSame ? [next] : [old, next]
     const shows = [...(old?.settings ?? []), ...next.settings]
     const line: Change = { subject, action: old ? 'change' : 'add', name, shows }
     const change = withValues(line, renderValues(values, isPublic && !isSealed))
     return [isPublic && next.credential ? { ...change, ...needs(next.credential) } : change]
   })
+
   const removed = before.filter(({ name }) => !kept.has(name))
   return [
     ...changes,

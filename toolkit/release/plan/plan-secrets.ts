@@ -104,6 +104,7 @@ function compareClaims(
   // Vaults without an index record no history, so between two of them only the user knows the order.
   const predatesIndex = jwe !== undefined && (index === undefined || index.base !== undefined)
   const isUnordered = predatesIndex && (old?.updatedAt ?? 0) <= 0
+
   if (old === undefined || next === undefined) {
     // A ciphertext from `encrypt` is always a whole environment, and never has a listing.
     const isExternal = jwe === undefined && next === undefined
@@ -111,9 +112,11 @@ function compareClaims(
     const losesNothing = isExternal && isUnlisted && !isSigned
     return [incomparable(!isUnordered && !losesNothing)]
   }
+
   const isDescendant = index?.history.includes(old.revision) === true
   const relate = (name: string): Relation =>
     isDescendant ? { follows: true, isIntended: true } : relateByVersion(name, old, next, secrets)
+
   const remaining = new Set(Object.keys(next.entries).map(nameOfEntry))
   const entries = compareEntries(old, next).map((change) => {
     const { name, action } = change
@@ -125,33 +128,41 @@ function compareClaims(
     return (remaining.has(name) ? follows : wasRemoved) ? change : needsRemoval(change)
   })
   const unversioned = isDescendant ? [] : describeUnversioned(old, next)
-  const reverted = [
-    ...entries.filter(({ action, name }) => action !== 'remove' && !relate(name).isIntended),
-    ...unversioned,
-  ].map(({ name }) => name)
+
   const isNewWalletIntended =
     (old.mnemonic === undefined ? relate(MNEMONIC).isIntended : relate(MNEMONIC).follows) &&
     isUnpublishedChoice(head, next, secrets)
   const isFirstImport = isUnordered && index === undefined && old.mnemonic === undefined
-  const changes = [
-    ...entries,
-    ...unversioned,
-    ...compareWallets(old, next).map((change) =>
-      isNewWalletIntended || isFirstImport ? withoutFlag(change) : change,
-    ),
-  ]
-  if (reverted.length > 0 && !isUnordered)
-    changes.push(stale(`the chain has later changes of ${[...new Set(reverted)].join(', ')}`))
+  const wallets = compareWallets(old, next).map((change) =>
+    isNewWalletIntended || isFirstImport ? withoutFlag(change) : change,
+  )
+
+  const changes = [...entries, ...unversioned, ...wallets]
+  if (isUnordered) return changes
+
+  const written = entries.filter(({ action }) => action !== 'remove').map(({ name }) => name)
+  const reverted = new Set([
+    ...written.filter((name) => !relate(name).isIntended),
+    ...unversioned.map(({ name }) => name),
+  ])
   // A folder that has not seen a secret's last change has no record of the value that it replaced.
-  const unseen = entries
-    .filter(({ action, name }) => action !== 'remove' && versionsByName(old).has(name))
-    .map(({ name }) => name)
-    .filter((name) => !relate(name).follows && !reverted.includes(name))
-  if (unseen.length > 0 && !isUnordered && secrets.isUnverified !== true) {
-    const cause = `this would overwrite a change of ${[...new Set(unseen)].join(', ')} that this folder has not seen. Pull the commit that was deployed`
-    changes.push({ ...stale(cause), ...needs('unseen-release') })
-  }
-  return changes
+  const unseen = written.filter(
+    (name) => versionsByName(old).has(name) && !relate(name).follows && !reverted.has(name),
+  )
+  return [
+    ...changes,
+    ...describeReverted(reverted),
+    ...(secrets.isUnverified === true ? [] : describeUnseen(new Set(unseen))),
+  ]
+}
+
+const describeReverted = (names: ReadonlySet<string>): Change[] =>
+  names.size === 0 ? [] : [stale(`the chain has later changes of ${[...names].join(', ')}`)]
+
+function describeUnseen(names: ReadonlySet<string>): Change[] {
+  if (names.size === 0) return []
+  const cause = `this would overwrite a change of ${[...names].join(', ')} that this folder has not seen. Pull the commit that was deployed`
+  return [{ ...stale(cause), ...needs('unseen-release') }]
 }
 
 export const incomparable = (needsFlag: boolean): Change => ({

@@ -31,21 +31,27 @@ export function recordVolume(
   const listed = generationsOf(content)
   // A release that may not format expects a disk of a release that is not known here.
   const inherited = earlier?.name === name ? earlier.generations : create ? [] : listed
+
   const paths = new Set(mounts.map(({ path, subPath }) => (subPath ? `${path}\n${subPath}` : path)))
-  const folders = new Set(mounts.flatMap((one) => (one.readOnly ? [] : idOf(one.subPath ?? ''))))
+  const folders = new Set(
+    mounts.flatMap((mount) => (mount.readOnly ? [] : idOf(mount.subPath ?? ''))),
+  )
   const hasFolders = mounts.some(({ subPath }) => subPath)
   const byContainer = claim?.containers?.map((container, index) => {
-    const own = mounts.filter((one) => one.container === index)
+    const own = mounts.filter((mount) => mount.container === index)
     return [
       idOf(container),
-      Object.fromEntries(own.map((one) => [idOf(one.path), idOf(one.subPath ?? '')])),
+      Object.fromEntries(own.map((mount) => [idOf(mount.path), idOf(mount.subPath ?? '')])),
     ]
   })
+
   return {
     name,
     owner: `${uid}:${gid}`,
     paths: idOf(JSON.stringify([...paths].sort())),
-    generations: listed.filter((one) => one === activeOf(content) || inherited.includes(one)),
+    generations: listed.filter(
+      (generation) => generation === activeOf(content) || inherited.includes(generation),
+    ),
     claim: claim ? idOf(claim.id) : undefined,
     hasNamespace: claim?.hasNamespace,
     server: server && idOf(server.name),
@@ -63,57 +69,66 @@ export function compareVolumes(
   const [old, next] = [had?.volume, has?.volume]
   const added: Change[] = next ? [{ subject: 'volume', action: 'add', name: next.name }] : []
   if (before === undefined || had === undefined || old === undefined) return added
-  const { name } = old
-  const note = (detail: string): Change => ({ subject: 'volume', action: 'change', name, detail })
-  const loss = (detail: string): Change => ({
-    ...note(detail),
-    action: 'remove',
-    ...needs('lost-volume', name),
-  })
-  if (has === undefined || next === undefined) return [loss('pods no longer mount its data')]
-  if (next.name !== name)
-    return [loss(`its disks do not open under another name, such as ${next.name}`), ...added]
-  const cause = describeKeyChange(had.key, has.key)
-  if (cause !== undefined) return [loss(`its disks no longer open: ${cause}`)]
-  const dropped = old.generations.filter((one) => !generationsOf(after).includes(one))
-  const kept = old.generations.filter((one) => one !== activeOf(after) && !dropped.includes(one))
-  const changes = dropped.map((one) =>
-    loss(`disks that were formatted under key generation ${one} no longer open`),
+
+  if (has === undefined || next === undefined) return [loss(old, 'pods no longer mount its data')]
+  if (next.name !== old.name)
+    return [loss(old, `its disks do not open under another name, such as ${next.name}`), ...added]
+  const keyChange = describeKeyChange(had.key, has.key)
+  if (keyChange !== undefined) return [loss(old, `its disks no longer open: ${keyChange}`)]
+
+  const dropped = old.generations.filter((generation) => !generationsOf(after).includes(generation))
+  const changes = dropped.map((generation) =>
+    loss(old, `disks that were formatted under key generation ${generation} no longer open`),
   )
-  // 0.6.0 had only block claims without a subPath, and its scripts pass no flag for these two losses.
-  const lossOfClaim = (detail: string, isNewKind: unknown): Change => ({
-    ...loss(detail),
-    ...needs(isNewKind ? 'lost-volume' : 'other-block-claim', name),
-  })
-  const isServed = old.server ?? next.server
-  if (isOtherClaim(old, next))
-    changes.push(
-      lossOfClaim(
-        'pods get another claim, and the files stay in the old one. Has a claim, StatefulSet or namespace been renamed?',
-        isServed,
-      ),
-    )
-  else if (old.server !== next.server) changes.push(loss(describeOtherServer(old, next)))
-  if (foldersOf(old).some((one) => !foldersOf(next).includes(one)))
-    changes.push(
-      loss('a subPath changes, so pods no longer write a folder; its files stay on the disk'),
-    )
-  else if (losesFolder(old, next))
-    changes.push(
-      lossOfClaim(
-        'a container no longer finds its folder; the files stay on the disk. Rename only one container in a release, and add no other',
-        isServed ?? old.folders ?? next.folders,
-      ),
-    )
+  changes.push(...compareClaims(old, next), ...compareFolders(old, next))
+
+  const kept = old.generations.filter(
+    (generation) => generation !== activeOf(after) && !dropped.includes(generation),
+  )
+  const notes: string[] = []
   if (activeOf(before) !== activeOf(after) && kept.length > 0)
-    changes.push(
-      note(`existing disks keep key generation ${kept.join(' or ')}; to rotate, dump and restore`),
+    notes.push(
+      `existing disks keep key generation ${kept.join(' or ')}; to rotate, dump and restore`,
     )
   if (old.paths !== next.paths || !eachContainer(old, next, keepsPaths))
-    changes.push(note(describePaths(old, next)))
+    notes.push(describePaths(old, next))
   if (old.owner !== next.owner)
-    changes.push(note(`${old.owner} -> ${next.owner} as owner; existing files keep their owner`))
-  return changes
+    notes.push(`${old.owner} -> ${next.owner} as owner; existing files keep their owner`)
+
+  return [...changes, ...notes.map((detail) => note(old, detail))]
+}
+
+function note({ name }: VolumeRecord, detail: string): Change {
+  return { subject: 'volume', action: 'change', name, detail }
+}
+
+/** @param isPlainBlockClaim - 0.6.0 had only block claims without a subPath, and its scripts pass no flag for such a loss. */
+function loss(volume: VolumeRecord, detail: string, isPlainBlockClaim = false): Change {
+  const confirmation = isPlainBlockClaim ? 'other-block-claim' : 'lost-volume'
+  return { ...note(volume, detail), action: 'remove', ...needs(confirmation, volume.name) }
+}
+
+function compareClaims(old: VolumeRecord, next: VolumeRecord): Change[] {
+  if (!isOtherClaim(old, next))
+    return old.server === next.server ? [] : [loss(old, describeOtherServer(old, next))]
+
+  const isBlockClaim = !(old.server ?? next.server)
+  const detail =
+    'pods get another claim, and the files stay in the old one. Has a claim, StatefulSet or namespace been renamed?'
+  return [loss(old, detail, isBlockClaim)]
+}
+
+function compareFolders(old: VolumeRecord, next: VolumeRecord): Change[] {
+  if (foldersOf(old).some((folder) => !foldersOf(next).includes(folder)))
+    return [
+      loss(old, 'a subPath changes, so pods no longer write a folder; its files stay on the disk'),
+    ]
+  if (!losesFolder(old, next)) return []
+
+  const isPlainBlockClaim = !(old.server ?? next.server ?? old.folders ?? next.folders)
+  const detail =
+    'a container no longer finds its folder; the files stay on the disk. Rename only one container in a release, and add no other'
+  return [loss(old, detail, isPlainBlockClaim)]
 }
 
 /** One container's folders, by path. */
