@@ -199,7 +199,7 @@ async function checkBalance(
       next:
         // Only a local URL is safe to print: others may hold an API key.
         isLocal
-          ? `curl ${url} -H 'content-type: application/json' -d '{"jsonrpc":"2.0","id":1,"method":"anvil_setBalance","params":["${account.address}","0xde0b6b3a7640000"]}'`
+          ? `curl ${shellWord(url)} -H 'content-type: application/json' -d '{"jsonrpc":"2.0","id":1,"method":"anvil_setBalance","params":["${account.address}","0xde0b6b3a7640000"]}'`
           : gas.action,
     }
   } finally {

@@ -84,7 +84,7 @@ test('a new operator gets its key share by following kms doctor', async () => {
 
   const poor = await kms('doctor', folder)
   expect(poor).toMatchObject({ code: 1, text: expect.stringMatching(/no {3}0x\w+ has 0.00 ETH/) })
-  const [, url = '', body = ''] = /curl (\S+) .* -d '(.*)'/.exec(poor.text) ?? []
+  const [, url = '', body = ''] = /curl '(\S+)' .* -d '(.*)'/.exec(poor.text) ?? []
   await fetch(url, { method: 'POST', headers: { 'content-type': 'application/json' }, body })
   expect((await kms('deploy-log', folder)).text).toMatch(/already/)
 

@@ -5,6 +5,7 @@
  */
 import { html, raw } from 'hono/html'
 import { PIN_KEYS } from '../../policy/judge/release.ts'
+import { shellWord } from '../../sdk/node/shell.ts'
 import { PHRASES } from '../assessment/labels.ts'
 import { formatTime } from '../chain/status.ts'
 import { shorten } from '../terminal.ts'
@@ -106,7 +107,7 @@ ${timeline(report)}
 ${operators(report)}
 <footer>
   <p>Anybody can edit a file like this one. To be sure, repeat the checks with a network file that you trust:</p>
-  <p><code>eigenx-tee inspect ${url ?? app}${url && app && ` --app ${app}`} --network network.toml --strict</code></p>
+  <p><code>eigenx-tee inspect ${url ? shellWord(url) : app}${url && app && ` --app ${app}`} --network network.toml --strict</code></p>
 </footer>
 </main>
 </html>

@@ -44,6 +44,11 @@ test('the HTML report says that the app id is not a wallet', () => {
   expect(renderReport(reportOf([]))).toMatch(new RegExp(`App id ${APP_ID}<.*not a wallet`, 's'))
 })
 
+test('the HTML report’s command quotes the URL, which a shell would read as a pattern', () => {
+  const page = renderReport({ ...reportOf([]), url: 'https://[::1]:8443' })
+  expect(page).toContain('eigenx-tee inspect &#39;https://[::1]:8443&#39; --app')
+})
+
 test('the HTML report gives the reason of a failure right after the verdict', () => {
   const rows = [row('Control', 'passed', 'Fine.'), row('History', 'failed', 'The key leaked.')]
   const top = /<h1>.*?<dl>/s.exec(renderReport(reportOf(rows)))?.[0]
