@@ -27,6 +27,8 @@ export function runLogUnit(
   socket?: number,
 ): Server {
   const server = createServer((connection) => {
+    // readline stops listening for errors at the end of its input, and the response can fail later.
+    connection.on('error', () => undefined)
     createInterface({ input: connection })
       .on('error', () => undefined)
       .once('line', (line) => {
