@@ -1,6 +1,6 @@
 /** `sim run --engine`: a local container that reaches the simulated pod's helper. @module */
 import { chmod, rm } from 'node:fs/promises'
-import { connect, createServer, type Socket } from 'node:net'
+import { connect, createServer, type Server, type Socket } from 'node:net'
 import { basename, dirname, join } from 'node:path'
 import { listenOnSocket, prepareSocket } from '../../helper/socket/serve.ts'
 import { countPlaceholders } from '../../policy/placeholders.ts'
@@ -36,30 +36,17 @@ export async function runContainer(
         : [],
     ),
   )
+
   // A container that `helper_access` does not list is relayed to the port, which refuses it.
-  const { socketPath, url } = parseEndpoint(opened[SIMULATOR_ENDPOINT] ?? '', 'environment')
-  const { hostname, port } = new URL(url)
-  const target = socketPath ? { path: socketPath } : { host: hostname, port: Number(port) }
-  const open = new Set<Socket>()
-  const relay = createServer({ allowHalfOpen: true }, (client) => {
-    const helper = connect({ ...target, allowHalfOpen: true })
-    open.add(client)
-    client
-      .on('error', () => {})
-      .on('close', () => {
-        open.delete(client)
-        helper.destroy()
-      })
-    helper.on('error', () => client.destroy())
-    client.pipe(helper).pipe(client)
-  })
+  const relay = createRelay(opened[SIMULATOR_ENDPOINT] ?? '')
   const parent = await makeTemporarySocketFolder('eigenx-')
   try {
     const folder = join(parent, 'run')
     const path = join(folder, basename(HELPER_SOCKET))
     await prepareSocket(path)
     await chmod(folder, 0o755)
-    await listenOnSocket(relay, path, 0o666)
+    await listenOnSocket(relay.server, path, 0o666)
+
     const mount = ['--volume', `${folder}:${dirname(HELPER_SOCKET)}:ro`]
     // Secrets go by name, to stay out of the process list. Other variables stay out of the engine's own
     // environment, where an image's DOCKER_HOST would choose the daemon.
@@ -70,7 +57,33 @@ export async function runContainer(
     return await runCommand([engine, 'run', '--rm', ...mount, ...names, ...args], secrets)
   } finally {
     relay.close()
-    for (const client of open) client.destroy()
     await rm(parent, { recursive: true, force: true })
   }
+}
+
+/** Forwards each connection to the helper at `endpoint`. */
+export function createRelay(endpoint: string): { server: Server; close: () => void } {
+  const { socketPath, url } = parseEndpoint(endpoint, 'environment')
+  const { hostname, port } = new URL(url)
+  const target = socketPath ? { path: socketPath } : { host: hostname, port: Number(port) }
+
+  const clients = new Set<Socket>()
+  const server = createServer({ allowHalfOpen: true }, (client) => {
+    const helper = connect({ ...target, allowHalfOpen: true })
+    clients.add(client)
+    client
+      .on('error', () => {})
+      .on('close', () => {
+        clients.delete(client)
+        helper.destroy()
+      })
+    helper.on('error', () => client.destroy())
+    client.pipe(helper).pipe(client)
+  })
+
+  const close = (): void => {
+    server.close()
+    for (const client of clients) client.destroy()
+  }
+  return { server, close }
 }
