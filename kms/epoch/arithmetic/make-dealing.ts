@@ -59,21 +59,25 @@ export async function makeDealing(
   if (seed.length !== SEED_BYTES) throw new RangeError('a dealer seed has 32 bytes')
   if (isGenesis(terms) !== (currentShare === undefined))
     throw new RangeError('a genesis deals a fresh secret, a reshare the current share')
+
   const group = groupOf(domain)
   const { multiplyGenerator, operatorX, randomScalar, serializePoint } = group
   const { evaluatePolynomial, randomPolynomial } = sharingOver(group)
   const attemptId = attemptIdOf(domain, terms)
+
   // Two shares dealt with the same randomness would reveal their difference, and two dealings with
   // the same ephemeral key would reveal that key.
-  const dealt = currentShare === undefined ? new Uint8Array() : group.serializeScalar(currentShare)
-  const material = concatBytes(seed, Uint8Array.of(Number(imported)), dealt)
+  const dealtShare =
+    currentShare === undefined ? new Uint8Array() : group.serializeScalar(currentShare)
+  const material = concatBytes(seed, Uint8Array.of(Number(imported)), dealtShare)
   const stream = (label: string) => seedStream(material, attemptId, label)
   const constant = currentShare ?? randomScalar(stream('constant'))
   const polynomial = randomPolynomial(constant, terms.threshold - 1, stream('polynomial'))
   const ephemeral = markedEphemeralSecret(stream('ephemeral'))
   await pause()
+
   const context = dealingContext(attemptId, dealer)
-  const shareFor = (member: Member): Uint8Array => {
+  const sealedShareFor = (member: Member): Uint8Array => {
     if (isAbsent(member)) return new Uint8Array(SEALED_SHARE_BYTES)
     const shared = diffieHellman(ephemeral, member.encryptionKey)
     // The terms were verified, but an invalid key must not prevent dealing to the other members.
@@ -81,23 +85,29 @@ export async function makeDealing(
     const share = evaluatePolynomial(polynomial, operatorX(member.address))
     return sealShare(group, shared, { attemptId, dealer, recipient: member.address }, share)
   }
+
+  // The Feldman commitment, against which each recipient verifies its share.
   const points: Point[] = []
   for (const coefficient of polynomial) {
     points.push(multiplyGenerator(coefficient))
     await pause()
   }
+
   const shares: Uint8Array[] = []
   for (const member of terms.members) {
-    shares.push(shareFor(member))
+    shares.push(sealedShareFor(member))
     await pause()
   }
+
   const isMember = terms.members.some(({ address }) => address === dealer)
-  const share = isMember ? evaluatePolynomial(polynomial, operatorX(dealer)) : undefined
+  const ownShare = isMember ? evaluatePolynomial(polynomial, operatorX(dealer)) : undefined
+
   const content = {
     attemptId,
     dealer,
     commitment: points.map(serializePoint),
     ephemeral: ristrettoPublicKey(ephemeral),
+    // No output in the log has the public share of a fresh or an imported secret.
     constantProof:
       isGenesis(terms) || imported
         ? proveConstant(group, constant, context, randomScalar(stream('constant-proof')))
@@ -105,7 +115,7 @@ export async function makeDealing(
     shares,
   }
   const possession = proveEphemeral(content, { ephemeral, dealerKey })
-  return { unsigned: { ...content, possession }, opened: { dealer, points, share } }
+  return { unsigned: { ...content, possession }, opened: { dealer, points, share: ownShare } }
 }
 
 /** Independent bytes per label and call, from HKDF-SHA-256. */

@@ -38,6 +38,7 @@ export async function readLog(cache: EpochCache, heads: PendingResolver): Promis
   const { deps } = runtime
   const isUndecided = (await skipToCheckpoint(cache, heads)) === 'undecided'
   if (isUndecided && !heads.isBehind && heads.waited++ < CHECKPOINT_POLLS) return
+
   const { log, through } = runtime.state()
   const from = through < 0n ? deps.fromBlock : through + 1n
   const [snapshot, operators] = await Promise.all([
@@ -48,14 +49,17 @@ export async function readLog(cache: EpochCache, heads: PendingResolver): Promis
     }),
     deps.membership.current(),
   ])
+
   const isFinal = ({ block }: Pick<LogEntry, 'block'>) => block.number <= snapshot.finalized.number
   // A lagging provider must not roll back final entries.
   if (snapshot.finalized.number < through) return
   cache.final = snapshot.finalized.number
   heads.isBehind = true
+
+  // Evaluate the final events. Old winners are dropped after each block, so a replay stays small.
   const finalTime = snapshot.finalized.timestamp
   const quota = snapshot.partial === undefined ? quotaFor(cache, snapshot.entries) : undefined
-  const events = {
+  const finalEvents = {
     quota,
     entries: snapshot.entries.filter(isFinal),
     complaints: snapshot.complaints.filter(isFinal),
@@ -65,7 +69,7 @@ export async function readLog(cache: EpochCache, heads: PendingResolver): Promis
   const progress: { log: LogState; block?: BlockRef } = { log }
   let final: LogState
   try {
-    final = await resolve(cache, log, events, heads.finalSets, (part, block) => {
+    final = await resolve(cache, log, finalEvents, heads.finalSets, (part, block) => {
       const state = { ...runtime.state(), log: part, finalTime }
       const { options, operator } = runtime.self
       progress.log = dropOldWinners(options, state, deps.clock(), cache.confirmations, operator)
@@ -79,12 +83,16 @@ export async function readLog(cache: EpochCache, heads: PendingResolver): Promis
     if (progress.block !== undefined) await follow(cache, progress.log, progress.block)
     throw error
   }
+
+  // An entry that the quota has deferred may still change the result.
   const isProvisional = quota?.hasDeferred === true
   if (!isProvisional) heads.finalSets.clear()
   if (snapshot.partial !== undefined) {
     if (snapshot.partial.through !== undefined) await follow(cache, final, snapshot.partial.through)
     throw new EigenxError('CHAIN_UNAVAILABLE', CATCHING_UP, { needed: 1, got: 0 })
   }
+
+  // Evaluate the events that a reorg can still remove. They reach the view, and not the store.
   const [pending] = await Promise.allSettled([
     heads.resolve(cache, final, {
       quota,
@@ -106,10 +114,12 @@ export async function readLog(cache: EpochCache, heads: PendingResolver): Promis
       ),
       keys: newestKeys(cache),
     })
+
   if (!isProvisional) await follow(cache, final, snapshot.finalized)
   else if (progress.block !== undefined) await follow(cache, progress.log, progress.block)
   // Thrown last, so that a pending entry that cannot be evaluated does not block final ones.
   if (pending.status === 'rejected') throw pending.reason
+
   heads.isBehind = isProvisional
   heads.waited = 0
   if (!isProvisional) heads.postponed = 0

@@ -46,41 +46,51 @@ export function prune(
   confirmations: Confirmations = NO_CONFIRMATIONS,
   operator?: Address,
 ): { state: NodeState; writes: readonly Write[]; dropped: boolean } {
-  const { nextEpoch: open } = state.log
+  const { nextEpoch: openEpoch } = state.log
   const winners = retainedWinners({ graceSeconds }, state, confirmations, now, { operator })
   const log = { ...state.log, winners }
   const last = lastWinner(log)
-  const undecided = state.attempts.filter((attempt) => attempt.terms.epoch >= open)
+
+  // A candidate cannot win once a final block lies past its deadline.
+  const undecided = state.attempts.filter((attempt) => attempt.terms.epoch >= openEpoch)
   const attempts = undecided.map((attempt) => dropExpiredCandidates(attempt, state.finalTime))
   const expired = new Set(
     [...undecided.flatMap(({ candidates }) => candidates), ...state.abandoned]
       .filter(({ postBy }) => postBy < state.finalTime)
       .map(({ hash }) => hash),
   )
+
   const kept: NodeState = {
     ...state,
     log,
     attempts,
-    abandoned: state.abandoned.filter(({ epoch, hash }) => epoch >= open && !expired.has(hash)),
+    abandoned: state.abandoned.filter(
+      ({ epoch, hash }) => epoch >= openEpoch && !expired.has(hash),
+    ),
+    // A complaint can still void the last winner until that winner is settled.
     complaints: state.complaints.filter(
       ({ epoch }) =>
-        epoch >= open ||
+        epoch >= openEpoch ||
         (last !== undefined && epoch === last.output.epoch && !isSettled(last, state)),
     ),
     shares: state.shares.filter(
-      ({ epoch, output }) => (epoch >= open && !expired.has(output)) || isWinner(log, output),
+      ({ epoch, output }) => (epoch >= openEpoch && !expired.has(output)) || isWinner(log, output),
     ),
     leaves: state.leaves.filter((leave) => isRetained(leave, state.finalTime)),
   }
+
   const lists = ['attempts', 'abandoned', 'complaints', 'shares', 'leaves'] as const
   const dropped =
     winners.length < state.log.winners.length ||
     expired.size > 0 ||
     lists.some((list) => kept[list].length < state[list].length)
   if (!dropped) return { state, writes: [], dropped }
-  const closed = state.attempts.map(({ terms }) => terms.epoch).filter((epoch) => epoch < open)
+
+  const closedEpochs = state.attempts
+    .map(({ terms }) => terms.epoch)
+    .filter((epoch) => epoch < openEpoch)
   const writes: Write[] = [
-    ...[...new Set(closed)].map(
+    ...[...new Set(closedEpochs)].map(
       (epoch): Write => ({ type: 'eraseSecret', name: { kind: 'dealer-seed', epoch, id: '' } }),
     ),
     ...state.shares

@@ -75,9 +75,11 @@ export function epochStatus(
   const settled = state.log.winners.findLast((winner) => isSettled(winner, state))
   const phase = phaseOf(state, view)
   const openedAt = state.opened?.epoch === state.log.nextEpoch ? state.opened.at : undefined
+
   const newest = lastWinner(view.pending) ?? lastWinner(state.log)
   const last = lastWinner(state.log)
-  const ahead = newest !== undefined && newest.output.activateAt > now / 1000
+  const awaitsActivation = newest !== undefined && newest.output.activateAt > now / 1000
+
   return {
     /** Epoch of the newest settled output, and its version. */
     epoch: settled?.output.epoch,
@@ -87,12 +89,14 @@ export function epochStatus(
     nextEpoch: state.log.nextEpoch,
     /** Final chain time this node has seen, Unix seconds. */
     finalTime: state.finalTime,
+
     /** Unix milliseconds at which this node first saw the current epoch open. */
     openedAt,
     /** A reshare is overdue: its attempts fail, none can start, or its entry was voided. */
     stalled:
       (phase !== 'settling' && [openedAt, since.due].some(isLongAgo)) ||
       [since.repeated, since.leave].some(isLongAgo),
+
     /**
      * Unix seconds from which the next epoch is due; `undefined` if only a change of members or
      * keys triggers one.
@@ -105,7 +109,8 @@ export function epochStatus(
      * Unix seconds at which the newest output in the log, final or not, becomes active; `undefined`
      * if no activation is pending.
      */
-    nextActivation: ahead ? newest.output.activateAt : undefined,
+    nextActivation: awaitsActivation ? newest.output.activateAt : undefined,
+
     attempts: state.attempts.map(({ attemptId, dealings, candidates }) => ({
       attemptId,
       dealings: dealings.length,
