@@ -13,7 +13,7 @@ import {
   rewriteFile,
   writePrivateFile,
 } from '../../sdk/node/files.ts'
-import type { Io } from '../io.ts'
+import { type Io, isUnlogged } from '../io.ts'
 import { run } from './program.ts'
 
 // biome-ignore lint/style/noProcessEnv: NO_COLOR, see https://no-color.org
@@ -35,10 +35,6 @@ async function ask(question: string): Promise<string | undefined> {
   if (answer === undefined) process.stdout.write('\n')
   return answer
 }
-
-// Some CI services give a job a terminal. TeamCity and Azure Pipelines do not set `CI`.
-// biome-ignore lint/style/noProcessEnv: a convention of CI services, and no setting of ours
-const isCi = ['CI', 'BUILD_NUMBER', 'TF_BUILD'].some((name) => process.env[name])
 
 const io: Io = {
   ...openOutput(),
@@ -65,7 +61,8 @@ const io: Io = {
   git: async (args) => (await import('./git.ts')).runGit(args),
   color: process.stdout.isTTY === true && !noColor,
   isTerminal: process.stdout.isTTY === true,
-  isUnlogged: isatty(1) && isatty(2) && !isCi,
+  // biome-ignore lint/style/noProcessEnv: a convention of CI services, and no setting of ours
+  isUnlogged: isUnlogged(isatty, process.env),
   // A pseudo-terminal without a size reports 0.
   columns: process.stderr.columns || undefined,
   ...(isatty(0) && isatty(1) && { ask }),

@@ -110,7 +110,7 @@ test('a change without a line of its own is named, also beside a new image', asy
   app.edit('eigenx.toml', '127.0.0.1:1', '127.0.0.1:2')
   const command = `${DEPLOY} --image ${imageOf('app:1.1', 'cc')}`
   const lines =
-    /~ pod +app: working directory \/ -> \/other.*\n +~ pod +eigenx.toml: operators.bootstrap_urls changes/
+    /~ pod +app: working directory \/ -> \/other.*\n +~ pod +eigenx.toml: operators.bootstrap_urls \S+:1\S*\s+->\s+\S+:2/
   expect(await app.run(`${command} --dry-run`)).toMatch(lines)
   expect(await app.run(command)).toMatch(lines)
 })

@@ -3,6 +3,7 @@ import { sha256, toHex } from 'viem'
 import { privateKeyToAddress } from 'viem/accounts'
 import { expect, test } from 'vitest'
 import { missingFlags } from '../../../toolkit/chain/changes.ts'
+import { isUnlogged } from '../../../toolkit/io.ts'
 import { withDisclosure } from '../../../toolkit/release/folder/disclosure.ts'
 import { readReleaseFolder } from '../../../toolkit/release/folder/folder.ts'
 import { checkPlainSecrets } from '../../../toolkit/release/folder/plain-values.ts'
@@ -265,4 +266,11 @@ test('without a folder, a key is known by its address in a disclosed file', asyn
   const { content, changes } = planUpgrade(undefined, folder)
   const plan = explainPod({ content: withDisclosure(content, folder), changes }, undefined, [])
   expect(describePlan(plan.changes)).toContain(FLAG)
+})
+
+test('output counts as logged in CI, and if either stream is redirected', () => {
+  expect(isUnlogged(() => true, {})).toBe(true)
+  for (const redirected of [1, 2]) expect(isUnlogged((fd) => fd !== redirected, {})).toBe(false)
+  for (const name of ['CI', 'BUILD_NUMBER', 'TF_BUILD'])
+    expect(isUnlogged(() => true, { [name]: '1' })).toBe(false)
 })
