@@ -157,11 +157,13 @@ function readConfig(document: Document) {
   refuseConflict(document, 'operators', Object.keys(OPERATOR_KEYS))
   refuseConflict(document, 'chain', ['chain_id', 'rpc_url'])
   refuseConflict(document, 'app_id', ['stack_id'])
+
   const app = app_id ?? stack_id
   if (app === undefined)
     throw invalid('app_id', 'is missing: `eigenx-tee release app-id` prints it')
   if (attestation.source === 'configfs-tsm' && attestation.aa_url !== undefined)
     throw invalid('attestation.aa_url', 'is not used where attestation.source is "configfs-tsm"')
+
   return {
     /** Exactly as written: the app key is derived from this text. */
     appId: app,
@@ -194,18 +196,18 @@ function readConfig(document: Document) {
     /** The pod's persistent volume, if it has one. */
     volume: document.volume && readVolume(document.volume),
     /** Present if the pod may run only in a guest with the container guard. */
-    containerGuard: document.container_guard && {
-      logsTo: document.container_guard.logs_to,
-      ...(document.container_guard.containers && { isMarked: true }),
-      ...(document.container_guard.open_ports && {
-        openPorts: document.container_guard.open_ports,
-      }),
-      ...(document.container_guard.helper_access && {
-        helperAccess: document.container_guard.helper_access,
-      }),
-    },
+    containerGuard: document.container_guard && readContainerGuard(document.container_guard),
     /** Deprecated, ignored or risky settings, to be logged. */
     warnings: listIgnored(document),
+  }
+}
+
+function readContainerGuard(table: NonNullable<Document['container_guard']>) {
+  return {
+    logsTo: table.logs_to,
+    ...(table.containers && { isMarked: true }),
+    ...(table.open_ports && { openPorts: table.open_ports }),
+    ...(table.helper_access && { helperAccess: table.helper_access }),
   }
 }
 

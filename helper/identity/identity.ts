@@ -107,8 +107,10 @@ export async function obtainAppKey(
     deps.viewQuorum(),
     findPlatform(deps.evidence, config.attestation),
   ])
-  const attested = { config, initdata, key, view, platform, extraData: NO_BYTES }
-  const { body, stackId, version } = await buildAttestedRequest(deps, attested)
+
+  const attestInput = { config, initdata, key, view, platform, extraData: NO_BYTES }
+  const { body, stackId, version } = await buildAttestedRequest(deps, attestInput)
+
   const result = await runQuorumRound(
     { exchange: deps.exchange, unwrap: key.unwrap },
     {
@@ -125,21 +127,15 @@ export async function obtainAppKey(
       ...(memory === undefined ? {} : { memory }),
     },
   )
-  const generations = config.keyGenerations ?? DEFAULT_GENERATIONS
-  const generation = activeGeneration(generations)
-  const keys = [result.appKey, ...result.otherKeys]
+
+  const { generation, keys, environment } = openResult(config, result)
   return {
     appId: config.appId,
     appKey: result.appKey,
     generation,
-    keys: new Map(keys.map((appKey, index) => [generations[index] ?? 0, appKey])),
+    keys,
     masterPublicKey: view.masterPublicKey,
-    environment: openEnvironment({
-      appId: config.appId,
-      appKey: result.appKey,
-      generation,
-      ...result.environment,
-    }),
+    environment,
     environmentSha256: hashEnvironment(result.environment),
     requiredMnemonic: config.mnemonic,
     threshold: result.threshold,
@@ -153,6 +149,25 @@ export async function obtainAppKey(
     reportDataVersion: version,
     initdataSha384: initdata.sha384,
   }
+}
+
+/** Assigns each app key to its generation, and decrypts the environment with the active key. */
+function openResult(
+  config: EigenxConfig,
+  result: QuorumResult,
+): Pick<AppIdentity, 'generation' | 'keys' | 'environment'> {
+  const generations = config.keyGenerations ?? DEFAULT_GENERATIONS
+  const generation = activeGeneration(generations)
+  const appKeys = [result.appKey, ...result.otherKeys]
+  const keys = new Map(appKeys.map((appKey, index) => [generations[index] ?? 0, appKey]))
+
+  const environment = openEnvironment({
+    appId: config.appId,
+    appKey: result.appKey,
+    generation,
+    ...result.environment,
+  })
+  return { generation, keys, environment }
 }
 
 type Attested = { evidence: Evidence; version: 1 | 2; freshness: QuorumView['freshness'] }

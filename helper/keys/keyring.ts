@@ -27,7 +27,7 @@ import { activeGeneration } from '../../sdk/crypto/generation.ts'
 import { signKeyProof, tlsProofKey } from '../../sdk/crypto/key-proof.ts'
 import { DERIVATIONS } from '../../sdk/crypto/labels.ts'
 import { deriveMnemonic, isMnemonic } from '../../sdk/crypto/mnemonic.ts'
-import { type RsaBits, type RsaKeyPair, rsaSeed } from '../../sdk/crypto/rsa-seed.ts'
+import { rsaSeed } from '../../sdk/crypto/rsa-seed.ts'
 import { acmeAccountKey, storageKey, tlsKey } from '../../sdk/crypto/tls-keys.ts'
 import { evmAccount, solanaAccount } from '../../sdk/crypto/wallets.ts'
 import { EigenxError, requestInvalid } from '../../sdk/errors.ts'
@@ -58,109 +58,165 @@ export type Keyring = {
   secret(request: EndpointRequest<'GetSecret'>): SecretAnswer
 }
 
+/** The app's mnemonic and its accounts, each derived on first use. */
+type Wallet = {
+  active: () => MnemonicInfo
+  evm: (index: number) => ReturnType<typeof evmAccount>
+  solana: (index: number) => ReturnType<typeof solanaAccount>
+}
+
+type KeySources = { identity: AppIdentity; wallet: Wallet; rsa: Pick<RsaKeys, 'make'> }
+type KeyPair = { privateKey: Uint8Array; publicKey?: Uint8Array }
+
 /** @param rsa - Generates RSA keys; all other keys are derived synchronously. */
 export function createKeyring(identity: AppIdentity, rsa: Pick<RsaKeys, 'make'>): Keyring {
   const origin = originOf(identity)
-  const activeMnemonic = memoise(() => selectMnemonic(identity))
-  const evm = memoiseIndex((index) => evmAccount(activeMnemonic().mnemonic, index))
-  const solana = memoiseIndex((index) => solanaAccount(activeMnemonic().mnemonic, index))
-  const pairOf = ({ path, algorithm, scope }: EndpointRequest<'GetKey'>) =>
-    isRsaAlgorithm(algorithm)
-      ? rsaPair(identity, rsa, { bits: RSA_BITS[algorithm], path, scope })
-      : deriveKeyPair(identity.appKey, { scope, algorithm, path })
-  const addressOf = (kind: keyof typeof WALLET_PATHS, path: string): Uint8Array | undefined => {
-    const [, index] = WALLET_PATHS[kind].exec(path) ?? []
-    if (index === undefined) throw invalidRequest('path', 'no wallet of the mnemonic has this path')
-    return kind === 'evm' ? parseHex(evm(Number(index)).address) : solana(Number(index)).publicKey
-  }
-  const keyToProve = async (
-    request: EndpointRequest<'ProveKey'>,
-  ): Promise<Uint8Array | undefined> => {
-    const { path, algorithm, scope, domain, version } = request
-    if (algorithm === 'tls') {
-      if (domain === undefined) throw invalidRequest('domain', 'a TLS key needs its domain')
-      const { publicKey } = toPem(tlsKey(activeMnemonic().mnemonic, domain, version ?? 0))
-      return tlsProofKey(domain, createPublicKey(publicKey).export({ type: 'spki', format: 'der' }))
-    }
-    if (path === undefined) throw invalidRequest('path', 'such a key needs its path')
-    if ((domain ?? version) !== undefined)
-      throw invalidRequest('algorithm', 'only a TLS key has a domain and a version')
-    if (algorithm === 'evm' || algorithm === 'solana') return addressOf(algorithm, path)
-    return (await pairOf({ path, algorithm, scope })).publicKey
-  }
+  const wallet = createWallet(identity)
+  const sources = { identity, wallet, rsa }
+
   return {
     walletId: () =>
       createHmac('sha256', identity.appKey)
-        .update(`eigenx-tee/wallet-id/v1 ${activeMnemonic().mnemonic}`)
+        .update(`eigenx-tee/wallet-id/v1 ${wallet.active().mnemonic}`)
         .digest('hex'),
-    mnemonic: ({ words, scope }) => {
-      if (scope !== 'app') return { ...derive(identity, words ?? 24, scope), origin }
-      const found = activeMnemonic()
-      if (words === undefined || words === found.words) return { ...found, origin }
-      if (found.source === 'derived') return { ...derive(identity, words, scope), origin }
-      throw invalidRequest('words', `the app's imported mnemonic has ${found.words} words`)
-    },
-    addresses: ({ count, start }) => {
-      const indices = Array.from({ length: count }, (_, i) => start + i)
-      const list = (account: (index: number) => { path: string; address: string }) =>
-        indices.map((index) => {
-          const { path, address } = account(index)
-          return { index, path, address }
-        })
-      return { evm: list(evm), solana: list(solana), origin }
-    },
-    key: async ({ path, algorithm, scope }) => {
-      const pair: { privateKey: Uint8Array; publicKey?: Uint8Array } = await pairOf({
-        path,
-        algorithm,
-        scope,
-      })
-      return {
-        algorithm,
-        path,
-        scope,
-        privateKey: bytesToHex(pair.privateKey),
-        ...(pair.publicKey === undefined ? {} : { publicKey: bytesToHex(pair.publicKey) }),
-        origin,
-      }
-    },
-    proof: async (request) => {
-      const { path = '', algorithm } = request
-      const key = await keyToProve(request)
-      if (key === undefined) throw invalidRequest('algorithm', 'such a key has no public half')
-      const { appKey, appId, generation } = identity
-      const kind = proofKindOf({ path, algorithm }, mnemonicSourceOf(identity))
-      const signature = signKeyProof({ appKey, appId, generation, kind, key })
-      return { kind, key: bytesToHex(key), signature: bytesToHex(signature), origin }
-    },
-    tlsKey: ({ kind, domain, version }) => {
-      if (kind === 'acme-account') {
-        if (domain !== undefined) throw invalidRequest('domain', 'an ACME account has no domain')
-        return { kind, ...toPem(acmeAccountKey(activeMnemonic().mnemonic)), origin }
-      }
-      if (domain === undefined) throw invalidRequest('domain', 'a TLS key needs its domain')
-      return {
-        kind,
-        domain,
-        version,
-        ...toPem(tlsKey(activeMnemonic().mnemonic, domain, version)),
-        origin,
-      }
-    },
-    storageKey: ({ name }) => {
-      if (name === undefined)
-        return { key: bytesToHex(storageKey(activeMnemonic().mnemonic)), origin }
-      const { algorithm, purpose, length } = DERIVATIONS.storage
-      const label = { scope: 'app', algorithm, purpose, path: name }
-      return { name, key: bytesToHex(deriveKey(identity.appKey, label, length)), origin }
-    },
-    secret: ({ name }) => {
-      if (name === undefined) return { names: listSecretNames(identity.environment) }
-      const entry = findSecret(identity.environment, name)
-      if (entry === undefined) throw secretNotFound(name)
-      return { name, ...entry }
-    },
+    mnemonic: (request) => ({ ...getMnemonic(sources, request), origin }),
+    addresses: (request) => ({ ...listAddresses(wallet, request), origin }),
+    key: async (request) => ({ ...(await getKey(sources, request)), origin }),
+    proof: async (request) => ({ ...(await proveKey(sources, request)), origin }),
+    tlsKey: (request) => ({ ...getTlsKey(wallet, request), origin }),
+    storageKey: (request) => ({ ...getStorageKey(sources, request), origin }),
+    secret: (request) => getSecret(identity, request),
   }
+}
+
+function createWallet(identity: AppIdentity): Wallet {
+  const active = memoise(() => selectMnemonic(identity))
+  return {
+    active,
+    evm: memoiseIndex((index) => evmAccount(active().mnemonic, index)),
+    solana: memoiseIndex((index) => solanaAccount(active().mnemonic, index)),
+  }
+}
+
+function getMnemonic(
+  { identity, wallet }: KeySources,
+  { words, scope }: EndpointRequest<'GetMnemonic'>,
+): MnemonicInfo {
+  if (scope !== 'app') return derive(identity, words ?? 24, scope)
+
+  const active = wallet.active()
+  if (words === undefined || words === active.words) return active
+  if (active.source === 'derived') return derive(identity, words, scope)
+  throw invalidRequest('words', `the app's imported mnemonic has ${active.words} words`)
+}
+
+function listAddresses(
+  wallet: Wallet,
+  { count, start }: EndpointRequest<'GetAddresses'>,
+): Omit<AddressesAnswer, 'origin'> {
+  const indices = Array.from({ length: count }, (_, i) => start + i)
+  const list = (account: (index: number) => { path: string; address: string }) =>
+    indices.map((index) => {
+      const { path, address } = account(index)
+      return { index, path, address }
+    })
+  return { evm: list(wallet.evm), solana: list(wallet.solana) }
+}
+
+async function getKey(
+  sources: KeySources,
+  { path, algorithm, scope }: EndpointRequest<'GetKey'>,
+): Promise<Omit<KeyAnswer, 'origin'>> {
+  const pair = await derivePair(sources, { path, algorithm, scope })
+  return {
+    algorithm,
+    path,
+    scope,
+    privateKey: bytesToHex(pair.privateKey),
+    ...(pair.publicKey === undefined ? {} : { publicKey: bytesToHex(pair.publicKey) }),
+  }
+}
+
+function derivePair(
+  { identity, rsa }: KeySources,
+  { path, algorithm, scope }: EndpointRequest<'GetKey'>,
+): KeyPair | Promise<KeyPair> {
+  if (!isRsaAlgorithm(algorithm)) return deriveKeyPair(identity.appKey, { scope, algorithm, path })
+
+  const bits = RSA_BITS[algorithm]
+  return rsa.make({ seed: rsaSeed(identity.appKey, { bits, path, scope }), bits })
+}
+
+async function proveKey(
+  sources: KeySources,
+  request: EndpointRequest<'ProveKey'>,
+): Promise<Omit<KeyProofAnswer, 'origin'>> {
+  const { path = '', algorithm } = request
+  const key = await findKeyToProve(sources, request)
+  if (key === undefined) throw invalidRequest('algorithm', 'such a key has no public half')
+
+  const { appKey, appId, generation } = sources.identity
+  const kind = proofKindOf({ path, algorithm }, mnemonicSourceOf(sources.identity))
+  const signature = signKeyProof({ appKey, appId, generation, kind, key })
+  return { kind, key: bytesToHex(key), signature: bytesToHex(signature) }
+}
+
+async function findKeyToProve(
+  sources: KeySources,
+  { path, algorithm, scope, domain, version }: EndpointRequest<'ProveKey'>,
+): Promise<Uint8Array | undefined> {
+  const { wallet } = sources
+  if (algorithm === 'tls') {
+    if (domain === undefined) throw invalidRequest('domain', 'a TLS key needs its domain')
+    const { publicKey } = toPem(tlsKey(wallet.active().mnemonic, domain, version ?? 0))
+    return tlsProofKey(domain, createPublicKey(publicKey).export({ type: 'spki', format: 'der' }))
+  }
+
+  if (path === undefined) throw invalidRequest('path', 'such a key needs its path')
+  if ((domain ?? version) !== undefined)
+    throw invalidRequest('algorithm', 'only a TLS key has a domain and a version')
+
+  if (algorithm === 'evm') return parseHex(wallet.evm(accountIndexOf('evm', path)).address)
+  if (algorithm === 'solana') return wallet.solana(accountIndexOf('solana', path)).publicKey
+  return (await derivePair(sources, { path, algorithm, scope })).publicKey
+}
+
+function accountIndexOf(kind: keyof typeof WALLET_PATHS, path: string): number {
+  const [, index] = WALLET_PATHS[kind].exec(path) ?? []
+  if (index === undefined) throw invalidRequest('path', 'no wallet of the mnemonic has this path')
+  return Number(index)
+}
+
+function getTlsKey(
+  wallet: Wallet,
+  { kind, domain, version }: EndpointRequest<'GetTlsKey'>,
+): Omit<TlsKeyAnswer, 'origin'> {
+  if (kind === 'acme-account') {
+    if (domain !== undefined) throw invalidRequest('domain', 'an ACME account has no domain')
+    return { kind, ...toPem(acmeAccountKey(wallet.active().mnemonic)) }
+  }
+
+  if (domain === undefined) throw invalidRequest('domain', 'a TLS key needs its domain')
+  return { kind, domain, version, ...toPem(tlsKey(wallet.active().mnemonic, domain, version)) }
+}
+
+function getStorageKey(
+  { identity, wallet }: KeySources,
+  { name }: EndpointRequest<'GetStorageKey'>,
+): Omit<StorageKeyAnswer, 'origin'> {
+  if (name === undefined) return { key: bytesToHex(storageKey(wallet.active().mnemonic)) }
+
+  const { algorithm, purpose, length } = DERIVATIONS.storage
+  const label = { scope: 'app', algorithm, purpose, path: name }
+  return { name, key: bytesToHex(deriveKey(identity.appKey, label, length)) }
+}
+
+function getSecret(identity: AppIdentity, { name }: EndpointRequest<'GetSecret'>): SecretAnswer {
+  if (name === undefined) return { names: listSecretNames(identity.environment) }
+
+  const entry = findSecret(identity.environment, name)
+  if (entry === undefined) throw secretNotFound(name)
+  return { name, ...entry }
 }
 
 export function originOf(identity: AppIdentity): KeyOrigin {
@@ -173,14 +229,6 @@ export function originOf(identity: AppIdentity): KeyOrigin {
     ...(identity.epoch === undefined ? {} : { epoch: identity.epoch }),
     ...(identity.keyVersion === undefined ? {} : { keyVersion: identity.keyVersion }),
   }
-}
-
-function rsaPair(
-  { appKey }: AppIdentity,
-  rsa: Pick<RsaKeys, 'make'>,
-  label: { bits: RsaBits; path: string; scope: string },
-): Promise<RsaKeyPair> {
-  return rsa.make({ seed: rsaSeed(appKey, label), bits: label.bits })
 }
 
 type MnemonicInfo = Omit<MnemonicAnswer, 'origin'>

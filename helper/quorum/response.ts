@@ -11,7 +11,12 @@ import { DEFAULT_GENERATIONS } from '../../sdk/crypto/generation.ts'
 import { verifyPartial } from '../../sdk/crypto/recombine.ts'
 import type { OperatorRefusal } from '../../sdk/errors.ts'
 import { AuditRecord, readReceipt } from '../../sdk/node/receipt.ts'
-import { hashResponse, parseSecretsResponse, type WrappedPartial } from '../../sdk/wire/secrets.ts'
+import {
+  hashResponse,
+  parseSecretsResponse,
+  type SecretsResponse,
+  type WrappedPartial,
+} from '../../sdk/wire/secrets.ts'
 import { protocolRefusal } from './refusals.ts'
 import type {
   DecryptedResponse,
@@ -28,6 +33,7 @@ type Partials = Pick<Grant, 'operator' | 'partial' | 'otherPartials'>
 
 /** Keeps a Byzantine operator from flooding the pod's log with marks (warning flags on a grant). */
 const MAX_MARKS = 16
+
 /**
  * Decrypts the partial keys, and checks the response against the hash that is encrypted with them.
  * The partial keys are not verified yet.
@@ -40,60 +46,74 @@ export function decryptResponse(
 ): DecryptedResponse | { refusal: OperatorRefusal } {
   const operator = endpoint.address
   const refuse = (message: string) => ({ refusal: protocolRefusal(operator, message) })
+
   const response = parseSecretsResponse(body)
   if (response.operator !== undefined && lowerHex(response.operator) !== lowerHex(operator))
     return refuse('responded in the name of another operator')
+
   const { otherPartialSigs = [] } = response
-  const { length } = request.generations ?? DEFAULT_GENERATIONS
-  if (1 + otherPartialSigs.length !== length)
-    return refuse(
-      `sent partial keys for ${1 + otherPartialSigs.length} key generations, not ${length}`,
-    )
+  const sentCount = 1 + otherPartialSigs.length
+  const expectedCount = (request.generations ?? DEFAULT_GENERATIONS).length
+  if (sentCount !== expectedCount)
+    return refuse(`sent partial keys for ${sentCount} key generations, not ${expectedCount}`)
+
   let wrapped: WrappedPartial
   let others: WrappedPartial[]
   try {
     wrapped = deps.unwrap(response.encryptedPartialSig)
-    others = otherPartialSigs.map((one) => deps.unwrap(one))
+    others = otherPartialSigs.map((ciphertext) => deps.unwrap(ciphertext))
   } catch {
     return refuse('sent a partial key that does not decrypt with the key of this request')
   }
+
+  // Go operators encrypt no hash of their response.
   const { partial, responseHash } = wrapped
-  if (
-    responseHash !== undefined &&
-    !equalBytes(responseHash, hashResponse(request.stackId, response))
-  )
+  const isAuthenticated = responseHash !== undefined
+  if (isAuthenticated && !equalBytes(responseHash, hashResponse(request.stackId, response)))
     return refuse('sent a response that was modified in transit')
-  if (request.generations !== undefined) {
-    const isBound = ({ responseHash: hash }: WrappedPartial): boolean =>
-      hash !== undefined && responseHash !== undefined && equalBytes(hash, responseHash)
-    if (![wrapped, ...others].every(isBound))
-      return refuse(
-        'sent a partial key that is not bound to its response, as key generations require',
-      )
-  }
+  if (request.generations !== undefined && !areBoundTo(responseHash, [wrapped, ...others]))
+    return refuse(
+      'sent a partial key that is not bound to its response, as key generations require',
+    )
+
   // An authenticated response takes precedence over the RPC providers: it carries the environment
   // of this pod's own release, which may be the previous one.
   const { encryptedEnv, publicEnv } = response
-  const environment = responseHash === undefined ? request.environment : { encryptedEnv, publicEnv }
+  const environment = isAuthenticated ? { encryptedEnv, publicEnv } : request.environment
   if (environment === undefined)
     return refuse(
       'does not authenticate the release’s environment: for Go operators eigenx.toml needs chain.rpc_urls and operators.app_controller, and no epoch_log',
     )
+
+  return {
+    operator,
+    partial,
+    otherPartials: others.map((other) => other.partial),
+    version: response.version,
+    environment,
+    marks: isAuthenticated ? (response.marks ?? []).filter(isMark).slice(0, MAX_MARKS) : [],
+    receipts: listReceipts(request, endpoint, response),
+  }
+}
+
+function areBoundTo(hash: Uint8Array | undefined, partials: readonly WrappedPartial[]): boolean {
+  if (hash === undefined) return false
+  return partials.every(
+    ({ responseHash }) => responseHash !== undefined && equalBytes(responseHash, hash),
+  )
+}
+
+/** A receipt counts only if it names this request's RSA key. */
+function listReceipts(
+  request: QuorumRequest,
+  endpoint: OperatorEndpoint,
+  response: SecretsResponse,
+): string[] {
   const record =
     request.bootstrapServer === undefined
       ? readReceipt(request.domain, endpoint, response.receipt)
       : AuditRecord.safeParse(tryJson(response.receipt?.record ?? '')).data
-  return {
-    operator,
-    partial,
-    otherPartials: others.map((one) => one.partial),
-    version: response.version,
-    environment,
-    marks:
-      responseHash === undefined ? [] : (response.marks ?? []).filter(isMark).slice(0, MAX_MARKS),
-    // A receipt counts only if it names this request's RSA key.
-    receipts: record?.recipient === request.recipient ? [`${operator}#${record.place}`] : [],
-  }
+  return record?.recipient === request.recipient ? [`${endpoint.address}#${record.place}`] : []
 }
 
 /**

@@ -123,25 +123,42 @@ function serveHealth({ identity, hubRefusals, volumeStatus }: HelperAppDeps): Ap
 
 function createEndpoints(deps: HelperAppDeps): Endpoints {
   const endpoints: Endpoints = new Map()
-  const ready = cacheKeyrings(deps)
   const version: VersionAnswer = { name: HELPER_NAME, version: deps.version, api: API_VERSION }
-  const route = <E extends Endpoint>(
-    name: E,
-    handle: (request: EndpointRequest<E>, http: AppRequest) => Promise<object>,
-  ): void => {
-    endpoints.set(`/${name}`, (http) => handle(parseRequest(name, parseBody(http)), http))
-  }
-  /** A route that needs the app key. Responses that depend on the mnemonic identify the wallet. */
+
+  addKeyRoutes(endpoints, deps)
+
+  addRoute(endpoints, 'RequestSession', async ({ publicKey }) => ({
+    request: await deps.requestSession(utf8ToBytes(publicKey)),
+  }))
+  addRoute(endpoints, 'Doctor', deps.doctor)
+  addRoute(endpoints, 'Refresh', async () => describe(await deps.identity.refresh(), deps.version))
+  addRoute(endpoints, 'Version', async () => version)
+  return endpoints
+}
+
+function addRoute<E extends Endpoint>(
+  endpoints: Endpoints,
+  name: E,
+  handle: (request: EndpointRequest<E>, http: AppRequest) => Promise<object>,
+): void {
+  endpoints.set(`/${name}`, (http) => handle(parseRequest(name, parseBody(http)), http))
+}
+
+/** Adds the routes that wait for the app key. */
+function addKeyRoutes(endpoints: Endpoints, deps: HelperAppDeps): void {
+  const waitForKeys = cacheKeyrings(deps)
   const keyRoute = <E extends Endpoint>(
     name: E,
     handle: (keys: AppKeys, request: EndpointRequest<E>) => object | Promise<object>,
     usesWallet: (request: EndpointRequest<E>) => boolean = () => false,
   ): void =>
-    route(name, async (request, http) => {
-      const keys = await ready(preferredWaitMs(http), request)
+    addRoute(endpoints, name, async (request, http) => {
+      const keys = await waitForKeys(preferredWaitMs(http), request)
       const body = await handle(keys, request)
       return usesWallet(request) ? { ...body, walletId: keys.keyring.walletId() } : body
     })
+
+  // A response that depends on the mnemonic identifies the wallet.
   const always = (): boolean => true
   keyRoute(
     'GetMnemonic',
@@ -149,14 +166,10 @@ function createEndpoints(deps: HelperAppDeps): Endpoints {
     ({ scope }) => scope === 'app',
   )
   keyRoute('GetAddresses', ({ keyring }, request) => keyring.addresses(request), always)
-  keyRoute('GetKey', ({ keyring }, request) => keyring.key(request))
   keyRoute(
     'ProveKey',
     ({ keyring }, request) => keyring.proof(request),
     ({ algorithm }) => ['evm', 'solana', 'tls'].includes(algorithm),
-  )
-  keyRoute('Attest', ({ identity }, { data }) =>
-    deps.attest(identity, parseHex(data) ?? new Uint8Array()),
   )
   keyRoute('GetTlsKey', ({ keyring }, request) => keyring.tlsKey(request), always)
   keyRoute(
@@ -164,15 +177,13 @@ function createEndpoints(deps: HelperAppDeps): Endpoints {
     ({ keyring }, request) => keyring.storageKey(request),
     ({ name }) => name === undefined,
   )
+
+  keyRoute('GetKey', ({ keyring }, request) => keyring.key(request))
+  keyRoute('Attest', ({ identity }, { data }) =>
+    deps.attest(identity, parseHex(data) ?? new Uint8Array()),
+  )
   keyRoute('GetSecret', ({ keyring }, request) => keyring.secret(request))
   keyRoute('Info', ({ identity }) => describe(identity, deps.version))
-  route('RequestSession', async ({ publicKey }) => ({
-    request: await deps.requestSession(utf8ToBytes(publicKey)),
-  }))
-  route('Doctor', deps.doctor)
-  route('Refresh', async () => describe(await deps.identity.refresh(), deps.version))
-  route('Version', async () => version)
-  return endpoints
 }
 
 /** From `Prefer: wait=SECONDS` (RFC 7240). */

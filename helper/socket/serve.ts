@@ -15,15 +15,21 @@ import type { DoctorReport } from '../../sdk/client/types.ts'
 import { configInvalid, type EigenxError } from '../../sdk/errors.ts'
 import { type CdhRefusal, createBrokerApp } from '../broker/app.ts'
 import { findInitdata, waitForInitdata } from '../config/find-initdata.ts'
-import { parsePod, requirePinnedConfig } from '../config/initdata-file.ts'
+import { type PodConfig, parsePod, requirePinnedConfig } from '../config/initdata-file.ts'
 import { makePodFolder, podSocketOf } from '../containers/pod-socket.ts'
 import { waitForGuard } from '../containers/required.ts'
 import { type App, createAppServer } from '../http.ts'
 import { createAttempts } from '../identity/attempts.ts'
-import { CDH_WAIT_MS, createIdentityCache, type IdentityState } from '../identity/cache.ts'
+import {
+  CDH_WAIT_MS,
+  createIdentityCache,
+  type IdentityCache,
+  type IdentityState,
+} from '../identity/cache.ts'
 import type { Attester } from '../keys/attest.ts'
-import { createRsaKeys } from '../keys/rsa-keys.ts'
+import { createRsaKeys, type RsaKeys } from '../keys/rsa-keys.ts'
 import { createQuorumCache } from '../quorum/round.ts'
+import type { QuorumCache } from '../quorum/types.ts'
 import { createVolumeKeyApp } from '../volume/keys.ts'
 import { readVolumeStatus } from '../volume/status.ts'
 import { createHelperApp, type HelperAppDeps } from './app.ts'
@@ -82,16 +88,83 @@ export type RunningHelper = {
  *   the socket cannot be opened
  */
 export async function startHelper(options: HelperOptions): Promise<RunningHelper> {
-  const { log, version, socketPath = HELPER_SOCKET, socketMode = 0o600 } = options
+  const { socketPath = HELPER_SOCKET } = options
+  const pod = await loadPod(options)
+  const services = startServices(pod, options)
+
+  const servers: Server[] = []
+  const addServer = (app: App): Server => {
+    const server = createAppServer(app)
+    servers.push(server)
+    return server
+  }
+  const stop = async (): Promise<void> => {
+    services.identity.stop()
+    services.rsa.stop()
+    await Promise.all(servers.map(closeServer))
+  }
+
+  try {
+    const port = await openListeners(pod, { ...options, socketPath }, services, addServer)
+    return { socketPath, port, state: services.identity.state, stop }
+  } catch (error) {
+    await stop()
+    throw error
+  }
+}
+
+async function loadPod(options: HelperOptions): Promise<PodConfig> {
+  const { log } = options
   if (options.waitForInitdata) log('info', 'waiting-for-initdata')
   const find = options.waitForInitdata ? waitForInitdata : findInitdata
   const pod = parsePod(await find(options.initdataPaths))
+
   if (options.configSha256 !== undefined) requirePinnedConfig(pod, options.configSha256)
   if (options.aaUrl !== undefined) pod.config.attestation.aaUrl = options.aaUrl
   for (const warning of pod.config.warnings) log('warn', 'config-warning', { warning })
+  return pod
+}
+
+/** What all of the helper's sockets and ports share. */
+type Services = Omit<HelperAppDeps, 'carrier' | 'rsa' | 'hubRefusals'> & {
+  rsa: RsaKeys
+  hubRefusals: CdhRefusal[]
+}
+
+function startServices(pod: PodConfig, options: HelperOptions): Services {
+  const { log, version } = options
   const cache = createQuorumCache()
-  const obtain = createAttempts(pod, cache, options.guardFile)
-  const identityCache = createIdentityCache({
+  const identity = startObtainingIdentity(pod, cache, options)
+
+  const hubRefusals: CdhRefusal[] = []
+  const servesVolume = options.volumeSocket !== undefined && pod.config.volume !== undefined
+  const volumeStatus = servesVolume ? readVolumeStatus : undefined
+
+  return {
+    identity,
+    rsa: createRsaKeys(),
+    attest: createLazyAttester(pod),
+    doctor: createDoctor(pod, { identity, hubRefusals, volumeStatus }),
+    allowSocketGet: pod.config.allowSocketGet,
+    requestSession: async (publicPem) => {
+      const { requestSession } = await import('../identity/obtain.ts')
+      await waitForGuard(pod.config, options.guardFile)
+      return await requestSession(pod, publicPem, cache)
+    },
+    version,
+    hubRefusals,
+    volumeStatus,
+    log: (event, fields) => log('info', event, fields),
+  }
+}
+
+function startObtainingIdentity(
+  pod: PodConfig,
+  cache: QuorumCache,
+  { log, guardFile }: HelperOptions,
+): IdentityCache {
+  const obtain = createAttempts(pod, cache, guardFile)
+  return createIdentityCache({
     obtain: async (signal) => {
       const identity = await obtain(signal)
       log('info', 'granted', { receipts: identity.receipts.join(' ') })
@@ -99,106 +172,92 @@ export async function startHelper(options: HelperOptions): Promise<RunningHelper
     },
     onAttempt: (state) => logAttempt(log, state),
   })
-  const rsa = createRsaKeys()
+}
+
+function createLazyAttester(pod: PodConfig): Attester {
   let attester: Promise<Attester> | undefined
-  const attest: Attester = async (identity, data) => {
+  return async (identity, data) => {
     attester ??= import('../keys/attest.ts').then(({ createAttester }) => createAttester(pod))
     return (await attester)(identity, data)
   }
-  const servers: Server[] = []
-  const addServer = (app: App): Server => {
-    const server = createAppServer(app)
-    servers.push(server)
-    return server
+}
+
+/** Concurrent requests share one diagnosis: it queries the Attestation Agent and the network. */
+function createDoctor(
+  pod: PodConfig,
+  {
+    identity,
+    hubRefusals,
+    volumeStatus,
+  }: Pick<Services, 'identity' | 'hubRefusals' | 'volumeStatus'>,
+): () => Promise<DoctorReport> {
+  const readHealth = () => ({ ...identity.state(), hubRefusals, volume: volumeStatus?.() })
+  const diagnose = async (): Promise<DoctorReport> => {
+    const { reportOnHelper } = await import('../doctor/run.ts')
+    const { healthy, findings } = await reportOnHelper(pod, readHealth)
+    const { examineVolumeSupport } = await import('../volume/network/support.ts')
+    return { healthy, findings: [...findings, ...(await examineVolumeSupport())] }
   }
-  const logRequest: HelperAppDeps['log'] = (event, fields) => log('info', event, fields)
-  const warn: PortWarning = (event, fields) => log('warn', event, fields)
-  const hubRefusals: CdhRefusal[] = []
-  const { volumeSocket } = options
-  const volume = volumeSocket === undefined ? undefined : pod.config.volume
-  const volumeStatus = volume && readVolumeStatus
-  // Concurrent requests share one diagnosis: it queries the Attestation Agent and the network.
+
   let diagnosis: Promise<DoctorReport> | undefined
-  const doctor = (): Promise<DoctorReport> => {
-    diagnosis ??= import('../doctor/run.ts')
-      .then(({ reportOnHelper }) =>
-        reportOnHelper(pod, () => ({
-          ...identityCache.state(),
-          hubRefusals,
-          volume: volumeStatus?.(),
-        })),
-      )
-      .then(async ({ healthy, findings }) => {
-        const { examineVolumeSupport } = await import('../volume/network/support.ts')
-        return { healthy, findings: [...findings, ...(await examineVolumeSupport())] }
-      })
-      .finally(() => {
-        diagnosis = undefined
-      })
+  return () => {
+    diagnosis ??= diagnose().finally(() => {
+      diagnosis = undefined
+    })
     return diagnosis
   }
-  const createApp = (carrier: HelperAppDeps['carrier']) =>
-    createHelperApp({
-      identity: identityCache,
-      rsa,
-      attest,
-      doctor,
-      allowSocketGet: pod.config.allowSocketGet,
-      requestSession: async (publicPem) => {
-        const { requestSession } = await import('../identity/obtain.ts')
-        await waitForGuard(pod.config, options.guardFile)
-        return await requestSession(pod, publicPem, cache)
-      },
-      version,
-      carrier,
-      hubRefusals,
-      volumeStatus,
-      log: logRequest,
-    })
-  const stop = async (): Promise<void> => {
-    identityCache.stop()
-    rsa.stop()
-    await Promise.all(servers.map(closeServer))
+}
+
+/** @returns The API's loopback port, if the options ask for it. */
+async function openListeners(
+  pod: PodConfig,
+  options: HelperOptions & { socketPath: string },
+  services: Services,
+  addServer: (app: App) => Server,
+): Promise<number | undefined> {
+  const { log, socketPath, socketMode = 0o600, volumeSocket } = options
+  const warn: PortWarning = (event, fields) => log('warn', event, fields)
+  const createApp = (carrier: HelperAppDeps['carrier']) => createHelperApp({ ...services, carrier })
+  await prepareSocket(socketPath)
+
+  // Opened first: the unit in guest images waits for the socket, and then needs the broker.
+  const kbsPort = options.kbsPort ?? brokerPort(pod.initdata.data)
+  if (kbsPort !== undefined) {
+    const broker = addServer(createBroker(services, log))
+    const kbs = await listenOnLoopback(broker, { port: kbsPort }, warn)
+    log('info', 'listening', { kbs })
   }
-  try {
-    await prepareSocket(socketPath)
-    // Opened first: the unit in guest images waits for the socket, and then needs the broker.
-    const kbs = options.kbsPort ?? brokerPort(pod.initdata.data)
-    if (kbs !== undefined) {
-      const onRefusal = (refusal: CdhRefusal) => {
-        hubRefusals.unshift(refusal)
-        hubRefusals.splice(MAX_CDH_REFUSALS)
-        log('info', 'resource-refused', refusal)
-      }
-      const broker = createBrokerApp({ identity: () => identityCache.get(CDH_WAIT_MS), onRefusal })
-      log('info', 'listening', {
-        kbs: await listenOnLoopback(addServer(broker), { port: kbs }, warn),
-      })
-    }
-    const isRestricted = pod.config.containerGuard?.helperAccess !== undefined
-    if (isRestricted) await listenForContainers(addServer(createApp('pod-socket')), socketPath)
-    const socketApp = withSecretsRoute(createApp('socket'), pod.initdata, identityCache)
-    await listenOnSocket(addServer(socketApp), socketPath, socketMode)
-    log('info', 'listening', { socket: socketPath })
-    if (volume !== undefined && volumeSocket !== undefined) {
-      await prepareSocket(volumeSocket)
-      await listenOnSocket(
-        addServer(createVolumeKeyApp(volume, identityCache)),
-        volumeSocket,
-        0o600,
-      )
-    }
-    let port: number | undefined
-    if (options.port !== undefined) {
-      const server = addServer(createApp(isRestricted ? 'health-port' : 'loopback'))
-      port = await listenOnLoopback(server, { port: options.port, fd: options.portSocket }, warn)
-      log('info', 'listening', { port })
-    }
-    return { socketPath, port, state: identityCache.state, stop }
-  } catch (error) {
-    await stop()
-    throw error
+
+  const isRestricted = pod.config.containerGuard?.helperAccess !== undefined
+  if (isRestricted) await listenForContainers(addServer(createApp('pod-socket')), socketPath)
+
+  const socketApp = withSecretsRoute(createApp('socket'), pod.initdata, services.identity)
+  await listenOnSocket(addServer(socketApp), socketPath, socketMode)
+  log('info', 'listening', { socket: socketPath })
+
+  const { volume } = pod.config
+  if (volume !== undefined && volumeSocket !== undefined) {
+    await prepareSocket(volumeSocket)
+    const volumeApp = createVolumeKeyApp(volume, services.identity)
+    await listenOnSocket(addServer(volumeApp), volumeSocket, 0o600)
   }
+
+  if (options.port === undefined) return undefined
+  const server = addServer(createApp(isRestricted ? 'health-port' : 'loopback'))
+  const port = await listenOnLoopback(server, { port: options.port, fd: options.portSocket }, warn)
+  log('info', 'listening', { port })
+  return port
+}
+
+function createBroker({ identity, hubRefusals }: Services, log: HelperLog): App {
+  return createBrokerApp({
+    identity: () => identity.get(CDH_WAIT_MS),
+    onRefusal: (refusal) => {
+      hubRefusals.unshift(refusal)
+      hubRefusals.splice(MAX_CDH_REFUSALS)
+      log('info', 'resource-refused', refusal)
+    },
+  })
 }
 
 /** The mount is the access control, so a container may run as any user. */
