@@ -82,32 +82,30 @@ export function makeContainer(
 ): PreparedContainer {
   const { pod } = manifest
   const { name } = container
-  const path = `pod.yaml#${name}`
   const image = resolveImage(container, tagDigest, refuse)
-  if (config?.env?.some((item) => item.startsWith('=') || item === 'PATH'))
-    refuse('image-variable', `${name}.image`)
+  const hasMalformedVariable = config?.env?.some((item) => item.startsWith('=') || item === 'PATH')
+  if (hasMalformedVariable) refuse('image-variable', `${name}.image`)
+
   const environment = makeEnvironment(manifest, container, config?.env ?? [], refuse)
-  const { fixed, open, overridden, restated } = environment
+  const { fixed, restated } = environment
   const env = [...(container.env ?? []), ...restated]
+
   const args = makeArgs(container, environment.expand, config)
   // Without a digest the image was not read, which is the cause to name.
   if (args.length === 0 && image.digest !== '') refuse('no-command', `${name}.command`)
-  const bootValues = environment.bootValues(args)
-  const shapes = environment.otherShapes()
+  const variableFields = describeVariables(environment, args)
   const exec = listCommands({ ...container, env }, refuse)
-  for (const [field, text] of [
-    ...[...args, ...exec.flat()].map((value) => ['args', value] as const),
-    ...[...fixed].map(([variable, value]) => [`env.${variable}`, value] as const),
-  ])
-    if (/[\0\p{Surrogate}]/u.test(text)) refuse('no-text', `${name}.${field}`)
-  const isUnread = config === undefined && image.digest === ''
-  const user = resolveUser(pod, container, config ?? {}, isUnread ? () => {} : refuse)
+  refuseNonText(name, [...args, ...exec.flat()], fixed, refuse)
+
+  const isImageUnread = config === undefined && image.digest === ''
+  const user = resolveUser(pod, container, config ?? {}, isImageUnread ? () => {} : refuse)
   const capabilities = planCapabilities(container, guardsTpm, refuse)
-  const added = {
+  const addedSecurity = {
     ...user.implied,
     ...(capabilities.deployed && { capabilities: capabilities.deployed }),
   }
-  const context = { ...container.securityContext, ...added }
+  const securityContext = { ...container.securityContext, ...addedSecurity }
+
   const qualified = qualifyImage(image.reference)
   const data: JsonObject = {
     name,
@@ -116,18 +114,15 @@ export function makeContainer(
     ...(qualified !== image.reference && { qualified_image: qualified }),
     image_digest: image.digest,
     args,
-    env: [...fixed].map(([variable, value]) => `${variable}=${value}`),
-    open_env: open,
-    ...(Object.keys(bootValues).length > 0 && { boot_values: bootValues }),
-    ...(Object.keys(shapes).length > 0 && { env_shapes: shapes }),
-    ...(overridden.length > 0 && { overridden_env: [...overridden] }),
+    ...variableFields,
     ...(exec.length > 0 && { exec }),
     cwd: container.workingDir ?? (config?.workingDir || '/'),
     user: { uid: user.uid, gid: user.gid, additional_gids: [...user.groups] },
     capabilities: [...capabilities.granted],
-    no_new_privileges: context.allowPrivilegeEscalation === false,
-    readonly_root: context.readOnlyRootFilesystem === true,
+    no_new_privileges: securityContext.allowPrivilegeEscalation === false,
+    readonly_root: securityContext.readOnlyRootFilesystem === true,
   }
+
   return {
     name,
     imageDigest: image.digest,
@@ -140,21 +135,64 @@ export function makeContainer(
     // beside a digest.
     deployed: {
       image: image.reference,
-      ...(Object.keys(added).length > 0 && { securityContext: context }),
+      ...(Object.keys(addedSecurity).length > 0 && { securityContext }),
       ...(restated.length > 0 && { env }),
     },
-    findings: [
-      // The manifest alone cannot show that the image adds no variables, volumes or groups.
-      ...(config === undefined ? [finding('IMAGE_CONFIG_UNKNOWN', path)] : []),
-      // `utils/utils.go` of CRI-O (GeneratePasswd, GenerateGroup).
-      ...(user.listed ? [] : [finding('USER_NOT_IN_IMAGE', path)]),
-      ...(user.uid !== 0 && user.groupsOfImage.length > 0
-        ? [finding('GROUPS_NOT_IN_MANIFEST', path, user.groupsOfImage.join(', '))]
-        : []),
-      ...restated.map((variable) => reportRestated(manifest, name, variable.name)),
-      ...reportStopSignal(container.lifecycle?.stopSignal ?? config?.stopSignal, path),
-    ],
+    findings: reportContainer(manifest, container, { config, user, restated }),
   }
+}
+
+/** The fields of policy_data about variables. Call it after the command has been expanded. */
+function describeVariables(environment: Environment, args: readonly string[]): JsonObject {
+  const { fixed, open, overridden } = environment
+  const bootValues = environment.bootValues(args)
+  const shapes = environment.otherShapes()
+  return {
+    env: [...fixed].map(([variable, value]) => `${variable}=${value}`),
+    open_env: open,
+    ...(Object.keys(bootValues).length > 0 && { boot_values: bootValues }),
+    ...(Object.keys(shapes).length > 0 && { env_shapes: shapes }),
+    ...(overridden.length > 0 && { overridden_env: [...overridden] }),
+  }
+}
+
+const NON_TEXT = /[\0\p{Surrogate}]/u
+
+function refuseNonText(
+  container: string,
+  words: readonly string[],
+  variables: Environment['fixed'],
+  refuse: Refuse,
+): void {
+  for (const word of words) if (NON_TEXT.test(word)) refuse('no-text', `${container}.args`)
+  for (const [name, value] of variables)
+    if (NON_TEXT.test(value)) refuse('no-text', `${container}.env.${name}`)
+}
+
+type Resolved = {
+  config: ImageConfig | undefined
+  user: ContainerUser
+  restated: Environment['restated']
+}
+
+function reportContainer(
+  manifest: Manifest,
+  { name, lifecycle }: PodContainer,
+  { config, user, restated }: Resolved,
+): Finding[] {
+  const path = `pod.yaml#${name}`
+  const findings: Finding[] = []
+
+  // The manifest alone cannot show that the image adds no variables, volumes or groups.
+  if (config === undefined) findings.push(finding('IMAGE_CONFIG_UNKNOWN', path))
+  // `utils/utils.go` of CRI-O (GeneratePasswd, GenerateGroup).
+  if (!user.listed) findings.push(finding('USER_NOT_IN_IMAGE', path))
+  if (user.uid !== 0 && user.groupsOfImage.length > 0)
+    findings.push(finding('GROUPS_NOT_IN_MANIFEST', path, user.groupsOfImage.join(', ')))
+
+  for (const variable of restated) findings.push(reportRestated(manifest, name, variable.name))
+  findings.push(...reportStopSignal(lifecycle?.stopSignal ?? config?.stopSignal, path))
+  return findings
 }
 
 function reportStopSignal(signal: string | undefined, path: string): Finding[] {

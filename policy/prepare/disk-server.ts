@@ -74,69 +74,94 @@ export function nameDiskServer(workload: string): string {
 export function makeDiskServer(manifest: Manifest, server: DiskServer, disk: ServedDisk): Fields[] {
   const name = nameDiskServer(manifest.name)
   const labels = { [DISK_SERVER_LABEL]: name }
-  const { metadata, spec } = manifest.workload.value
-  const named = (own: string): Fields => ({
-    name: own,
-    namespace: asRecord(metadata).namespace ?? undefined,
-    labels,
-  })
+  const namespace = asRecord(manifest.workload.value.metadata).namespace ?? undefined
+  const metadata = { name, namespace, labels }
+
   // Another program gets another name, so that the StatefulSet replaces its pods.
-  const program = `${name}-${createHash('sha256').update(server.program).digest('hex').slice(0, 10)}`
-  const { replicas, ordinals } = asRecord(spec)
+  const programHash = createHash('sha256').update(server.program).digest('hex').slice(0, 10)
+  const configMapName = `${name}-${programHash}`
+
   const podLabels = { ...labels, ...disk.apart?.labels, ...NO_MESH.labels }
   const annotations = { ...NO_MESH.annotations, ...readEvictionAnnotations(manifest) }
-  const budgets = [readDisruptionBudget(manifest, podLabels) ?? []].flat().map((limits) => ({
+  const budget = readDisruptionBudget(manifest, podLabels)
+  const replication = planReplicas(manifest, disk)
+  const template = {
+    metadata: { labels: podLabels, annotations },
+    spec: makeServerPod(manifest, { image: server.image, configMapName, labels }, disk),
+  }
+
+  const objects = [
+    makeConfigMap({ ...metadata, name: configMapName }, server.program),
+    makeService(metadata),
+    makeStatefulSet(metadata, replication, template),
+  ]
+  return budget === undefined ? objects : [makeBudget(metadata, budget), ...objects]
+}
+
+type Metadata = { name: string; namespace: unknown; labels: Fields }
+
+function makeBudget(metadata: Metadata, limits: Fields): Fields {
+  return {
     apiVersion: 'policy/v1',
     kind: 'PodDisruptionBudget',
-    metadata: named(name),
-    spec: { ...limits, selector: { matchLabels: labels } },
-  }))
-  return [
-    ...budgets,
-    {
-      apiVersion: 'v1',
-      kind: 'ConfigMap',
-      metadata: named(program),
-      immutable: true,
-      // In base64, no tool that substitutes variables or line ends can change the program.
-      binaryData: { [PROGRAM]: Buffer.from(server.program).toString('base64') },
+    metadata,
+    spec: { ...limits, selector: { matchLabels: metadata.labels } },
+  }
+}
+
+function makeConfigMap(metadata: Metadata, program: string): Fields {
+  return {
+    apiVersion: 'v1',
+    kind: 'ConfigMap',
+    metadata,
+    immutable: true,
+    // In base64, no tool that substitutes variables or line ends can change the program.
+    binaryData: { [PROGRAM]: Buffer.from(program).toString('base64') },
+  }
+}
+
+function makeService(metadata: Metadata): Fields {
+  return {
+    apiVersion: 'v1',
+    kind: 'Service',
+    metadata,
+    spec: {
+      clusterIP: 'None',
+      // A terminating server still has to take the guest's last writes.
+      publishNotReadyAddresses: true,
+      selector: metadata.labels,
+      ports: [{ name: 'disk', port: DISK_SERVER_PORT, appProtocol: 'tcp' }],
     },
-    {
-      apiVersion: 'v1',
-      kind: 'Service',
-      metadata: named(name),
-      spec: {
-        clusterIP: 'None',
-        // A terminating server still has to take the guest's last writes.
-        publishNotReadyAddresses: true,
-        selector: labels,
-        ports: [{ name: 'disk', port: DISK_SERVER_PORT, appProtocol: 'tcp' }],
-      },
+  }
+}
+
+function makeStatefulSet(metadata: Metadata, replication: Fields, template: Fields): Fields {
+  return {
+    apiVersion: 'apps/v1',
+    kind: 'StatefulSet',
+    metadata,
+    spec: {
+      serviceName: metadata.name,
+      ...replication,
+      // With the default policy, a pod that never becomes ready blocks its own correction.
+      podManagementPolicy: 'Parallel',
+      selector: { matchLabels: metadata.labels },
+      template,
     },
-    {
-      apiVersion: 'apps/v1',
-      kind: 'StatefulSet',
-      metadata: named(name),
-      spec: {
-        serviceName: name,
-        // The app's persistentVolumeClaimRetentionPolicy is not copied, so every claim is kept.
-        ...('template' in disk.source
-          ? {
-              replicas: countServers(replicas, autoscalersOf(manifest)),
-              ordinals: ordinals ?? undefined,
-              volumeClaimTemplates: [disk.source.template],
-            }
-          : { replicas: replicas === 0 ? 0 : 1 }),
-        // With the default policy, a pod that never becomes ready blocks its own correction.
-        podManagementPolicy: 'Parallel',
-        selector: { matchLabels: labels },
-        template: {
-          metadata: { labels: podLabels, annotations },
-          spec: makeServerPod(manifest, { image: server.image, program, labels }, disk),
-        },
-      },
-    },
-  ]
+  }
+}
+
+/** One server for a single claim, or one for each of the app's replicas. */
+function planReplicas(manifest: Manifest, { source }: ServedDisk): Fields {
+  const { replicas, ordinals } = asRecord(manifest.workload.value.spec)
+  if (!('template' in source)) return { replicas: replicas === 0 ? 0 : 1 }
+
+  // The app's persistentVolumeClaimRetentionPolicy is not copied, so every claim is kept.
+  return {
+    replicas: countServers(replicas, autoscalersOf(manifest)),
+    ordinals: ordinals ?? undefined,
+    volumeClaimTemplates: [source.template],
+  }
 }
 
 const unlessEmpty = <T extends object>(value: T): T | undefined =>
@@ -144,30 +169,24 @@ const unlessEmpty = <T extends object>(value: T): T | undefined =>
 
 function makeServerPod(
   manifest: Manifest,
-  { image, program, labels }: { image: string; program: string; labels: Fields },
+  { image, configMapName, labels }: { image: string; configMapName: string; labels: Fields },
   { bytes, source, apart }: ServedDisk,
 ): Fields {
-  const claim = 'template' in source ? String(asRecord(source.template.metadata).name) : 'claim'
-  const programVolume = claim === 'program' ? 'server' : 'program'
+  const claimVolume =
+    'template' in source ? String(asRecord(source.template.metadata).name) : 'claim'
+  const programVolume = claimVolume === 'program' ? 'server' : 'program'
+  const volumeMounts = [
+    { name: programVolume, mountPath: '/program', readOnly: true },
+    { name: claimVolume, mountPath: '/claim' },
+  ]
+
+  const volumes: Fields[] = [{ name: programVolume, configMap: { name: configMapName } }]
+  // The StatefulSet itself adds the volume of a claim template.
+  if (!('template' in source)) volumes.push({ name: claimVolume, persistentVolumeClaim: source })
+
   const app = manifest.pod
-  const { preferred, constraints } = spreadServers(manifest, labels)
-  const affinity = {
-    nodeAffinity: asRecord(app.affinity).nodeAffinity,
-    podAntiAffinity: unlessEmpty({
-      requiredDuringSchedulingIgnoredDuringExecution: apart && [apart.term],
-      preferredDuringSchedulingIgnoredDuringExecution: unlessEmpty(preferred),
-    }),
-  }
-  const field = (name: string, fieldPath: string): Fields => ({
-    name,
-    valueFrom: { fieldRef: { fieldPath } },
-  })
   return {
-    // Every request of the disk crosses the app's node, so the server keeps to the same nodes.
-    nodeSelector: app.nodeSelector,
-    affinity: unlessEmpty(affinity),
-    topologySpreadConstraints: unlessEmpty(constraints),
-    tolerations: app.tolerations,
+    ...placeServer(manifest, labels, apart),
     priorityClassName: app.priorityClassName,
     imagePullSecrets: app.imagePullSecrets,
     automountServiceAccountToken: false,
@@ -182,35 +201,60 @@ function makeServerPod(
       fsGroupChangePolicy: 'OnRootMismatch',
       seccompProfile: { type: 'RuntimeDefault' },
     },
-    containers: [
-      {
-        name: 'disk',
-        image,
-        command: ['node', '--max-semi-space-size=1', `/program/${PROGRAM}`],
-        args: ['/claim', '$(POD).$(NAMESPACE)', ...(bytes === undefined ? [] : [String(bytes)])],
-        env: [
-          field('POD', 'metadata.name'),
-          field('NAMESPACE', 'metadata.namespace'),
-          { name: 'UV_THREADPOOL_SIZE', value: '16' },
-        ],
-        ports: [{ name: 'disk', containerPort: DISK_SERVER_PORT }],
-        readinessProbe: { tcpSocket: { port: 'disk' } },
-        terminationMessagePolicy: 'FallbackToLogsOnError',
-        resources: RESOURCES,
-        securityContext: {
-          allowPrivilegeEscalation: false,
-          readOnlyRootFilesystem: true,
-          capabilities: { drop: ['ALL'] },
-        },
-        volumeMounts: [
-          { name: programVolume, mountPath: '/program', readOnly: true },
-          { name: claim, mountPath: '/claim' },
-        ],
-      },
+    containers: [makeServerContainer(image, bytes, volumeMounts)],
+    volumes,
+  }
+}
+
+/** Every request of the disk crosses the app's node, so the server keeps to the same nodes. */
+function placeServer(manifest: Manifest, labels: Fields, apart: Separation | undefined): Fields {
+  const app = manifest.pod
+  const { preferred, constraints } = spreadServers(manifest, labels)
+  const affinity = {
+    nodeAffinity: asRecord(app.affinity).nodeAffinity,
+    podAntiAffinity: unlessEmpty({
+      requiredDuringSchedulingIgnoredDuringExecution: apart && [apart.term],
+      preferredDuringSchedulingIgnoredDuringExecution: unlessEmpty(preferred),
+    }),
+  }
+
+  return {
+    nodeSelector: app.nodeSelector,
+    affinity: unlessEmpty(affinity),
+    topologySpreadConstraints: unlessEmpty(constraints),
+    tolerations: app.tolerations,
+  }
+}
+
+function makeServerContainer(
+  image: string,
+  bytes: number | undefined,
+  volumeMounts: Fields[],
+): Fields {
+  const field = (name: string, fieldPath: string): Fields => ({
+    name,
+    valueFrom: { fieldRef: { fieldPath } },
+  })
+
+  return {
+    name: 'disk',
+    image,
+    command: ['node', '--max-semi-space-size=1', `/program/${PROGRAM}`],
+    args: ['/claim', '$(POD).$(NAMESPACE)', ...(bytes === undefined ? [] : [String(bytes)])],
+    env: [
+      field('POD', 'metadata.name'),
+      field('NAMESPACE', 'metadata.namespace'),
+      { name: 'UV_THREADPOOL_SIZE', value: '16' },
     ],
-    volumes: [
-      { name: programVolume, configMap: { name: program } },
-      ...('template' in source ? [] : [{ name: claim, persistentVolumeClaim: source }]),
-    ],
+    ports: [{ name: 'disk', containerPort: DISK_SERVER_PORT }],
+    readinessProbe: { tcpSocket: { port: 'disk' } },
+    terminationMessagePolicy: 'FallbackToLogsOnError',
+    resources: RESOURCES,
+    securityContext: {
+      allowPrivilegeEscalation: false,
+      readOnlyRootFilesystem: true,
+      capabilities: { drop: ['ALL'] },
+    },
+    volumeMounts,
   }
 }

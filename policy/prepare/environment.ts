@@ -76,18 +76,62 @@ export function makeEnvironment(
 ): Environment {
   const refuse: Refuse = (kind, path, ...values) =>
     refuseInPod(kind, `${container.name}.${path}`, ...values)
+
+  // The expander reads `own` while it is filled: a variable can refer to earlier ones.
   const own = new Map<string, Variable>()
-  const { expand, spend, used } = createExpander(manifest, own, refuse)
+  const expander = createExpander(manifest, own, refuse)
+  defineVariables(manifest, container, own, expander, refuse)
+
+  const ofImage = readImageEnv(imageEnv)
+  const restated = findRestated(manifest, ofImage, own)
+  const { fixed, open, templates, holesInVariables } = mergeVariables(ofImage, own, refuse)
+  if (!fixed.has('PATH') && !own.has('PATH')) fixed.set('PATH', DEFAULT_PATH)
+
+  const { referenced } = expander
+  checkVariables(fixed, open, referenced, refuse)
+
+  let holesInCommand = 0
+  return {
+    fixed,
+    open: [...open.keys()].sort(),
+    overridden: findOverridden(ofImage, [...own.keys(), ...restated.map(({ name }) => name)]),
+    restated,
+    templates,
+    expand: (word, path) => {
+      const value = expander.expand(word, path)
+      holesInCommand += value.holes
+      return value.text
+    },
+    bootValues: (args) => {
+      checkBootReferences(args, fixed, referenced, holesInVariables + holesInCommand, refuse)
+      return Object.fromEntries(referenced)
+    },
+    otherShapes: () => {
+      const unreferenced = [...open].filter(([name]) => !referenced.has(name))
+      return Object.fromEntries(unreferenced.map(([name, { shape }]) => [name, shape]))
+    },
+  }
+}
+
+/** Fills `own` with the manifest's variables, in kubelet's order: `envFrom`, then `env`. */
+function defineVariables(
+  manifest: Manifest,
+  container: PodContainer,
+  own: Map<string, Variable>,
+  { expand, spend }: ReturnType<typeof createExpander>,
+  refuse: Refuse,
+): void {
   for (const [name, text] of readEnvFrom(manifest, container, refuse)) {
     if (!spend(name.length + text.length + 1)) break
     own.set(name, verbatim(text))
   }
+
   const written = container.env ?? []
-  const isNumbered =
+  const getsJobIndex =
     manifest.isIndexed && !written.some(({ name }) => name === JOB_INDEX_VARIABLE.name)
-  for (const { name, value = '', valueFrom } of isNumbered
-    ? [...written, JOB_INDEX_VARIABLE]
-    : written) {
+  const entries = getsJobIndex ? [...written, JOB_INDEX_VARIABLE] : written
+
+  for (const { name, value = '', valueFrom } of entries) {
     // The value may refer to the variable's previous value.
     const variable =
       valueFrom === undefined
@@ -100,68 +144,88 @@ export function makeEnvironment(
     own.delete(name)
     own.set(name, variable)
   }
-  const ofImage = readImageEnv(imageEnv)
-  const fixed = new Map(ofImage)
-  const restated = [...fixed]
+}
+
+function findRestated(
+  manifest: Manifest,
+  ofImage: readonly [string, string][],
+  own: ReadonlyMap<string, Variable>,
+): Environment['restated'] {
+  return [...new Map(ofImage)]
     .filter(([name]) => !own.has(name) && isServiceLink(manifest, name))
     .map(([name, text]) => ({ name, value: text.replaceAll('$', () => '$$') }))
+}
+
+/** Lays the manifest's variables over the image's, and sets apart those that the cluster fills. */
+function mergeVariables(
+  ofImage: readonly [string, string][],
+  own: ReadonlyMap<string, Variable>,
+  refuse: Refuse,
+) {
+  const fixed = new Map(ofImage)
   const open = new Map<string, ClusterValue>()
   const templates = new Map<string, Value>()
-  let holes = 0
+  let holesInVariables = 0
+
   for (const [name, variable] of own)
     if ('shape' in variable) {
       fixed.delete(name)
       open.set(name, variable)
     } else {
       fixed.set(name, variable.text)
-      holes += variable.holes
+      holesInVariables += variable.holes
       if (variable.placeholders > 0) templates.set(name, variable)
       if (variable.holes > 0 && isSealed(variable.text)) refuse('sealed-at-boot', `env.${name}`)
     }
+  return { fixed, open, templates, holesInVariables }
+}
+
+function checkVariables(
+  fixed: Environment['fixed'],
+  open: ReadonlyMap<string, ClusterValue>,
+  referenced: ReadonlyMap<string, BootShape>,
+  refuse: Refuse,
+): void {
   for (const [name, text] of fixed)
     if (/^\s+sealed\.\S*\.ey/.test(text)) refuse('sealed-after-blank', `env.${name}`)
+
   for (const name of [...fixed.keys(), ...open.keys()].filter(isPaddedName))
     refuse('variable-name', 'env', quote(name))
-  if (!fixed.has('PATH') && !own.has('PATH')) fixed.set('PATH', DEFAULT_PATH)
-  for (const [name, shape] of used)
+
+  // A later entry may have redefined a boot value that an earlier entry refers to.
+  for (const [name, shape] of referenced)
     if (open.get(name)?.asReference !== shape) refuse('boot-value-ambiguous', `env.${name}`, name)
-  return {
-    fixed,
-    open: [...open.keys()].sort(),
-    overridden: findOverridden(ofImage, [...own.keys(), ...restated.map(({ name }) => name)]),
-    restated,
-    templates,
-    expand: (word, path) => {
-      const value = expand(word, path)
-      holes += value.holes
-      return value.text
-    },
-    bootValues: (args) => {
-      const namesIn = (text: string): string[] =>
-        [...text.matchAll(REFERENCE)].flatMap(([, name = '']) => (used.has(name) ? name : []))
-      if (namesIn(args[0] ?? '').length > 0) refuse('boot-value-as-program', 'command')
-      // The rules would also expand a reference that kubelet leaves unexpanded.
-      const lines = [...fixed].map(([name, text]) => `${name}=${text}`)
-      if ([...args, ...lines].flatMap(namesIn).length > holes)
-        refuse('boot-value-ambiguous', 'env', [...used.keys()].join(') or $('))
-      return Object.fromEntries(used)
-    },
-    otherShapes: () =>
-      Object.fromEntries(
-        [...open].filter(([name]) => !used.has(name)).map(([name, { shape }]) => [name, shape]),
-      ),
-  }
+}
+
+/** @param holes - How many references to boot values kubelet will expand. */
+function checkBootReferences(
+  args: readonly string[],
+  fixed: Environment['fixed'],
+  referenced: ReadonlyMap<string, BootShape>,
+  holes: number,
+  refuse: Refuse,
+): void {
+  const namesIn = (text: string): string[] =>
+    [...text.matchAll(REFERENCE)].flatMap(([, name = '']) => (referenced.has(name) ? name : []))
+  if (namesIn(args[0] ?? '').length > 0) refuse('boot-value-as-program', 'command')
+
+  // The rules would also expand a reference that kubelet leaves unexpanded.
+  const lines = [...fixed].map(([name, text]) => `${name}=${text}`)
+  if ([...args, ...lines].flatMap(namesIn).length > holes)
+    refuse('boot-value-ambiguous', 'env', [...referenced.keys()].join(') or $('))
 }
 
 /** Expands with the variables defined so far, within one size limit for the container. */
 function createExpander(manifest: Manifest, own: ReadonlyMap<string, Variable>, refuse: Refuse) {
-  const used = new Map<string, BootShape>()
+  /** The boot values to which an expanded text refers. */
+  const referenced = new Map<string, BootShape>()
   let room = MAX_CONTAINER_TEXT
   const spend = (length: number): boolean => {
     room -= length
     if (room < 0) refuse('too-much-text', 'env', MAX_CONTAINER_TEXT)
     return room >= 0
   }
+
   const expand = (written: string, path: string): Value => {
     let holes = 0
     let placeholders = countPlaceholders(written.replaceAll('$$', '\0'))
@@ -175,7 +239,7 @@ function createExpander(manifest: Manifest, own: ReadonlyMap<string, Variable>, 
         return variable.text
       }
       if (variable?.asReference !== undefined && /^[\w.-]+$/.test(name)) {
-        used.set(name, variable.asReference)
+        referenced.set(name, variable.asReference)
         holes++
       }
       // Only the cluster knows whether such a Service exists, and its address.
@@ -187,7 +251,7 @@ function createExpander(manifest: Manifest, own: ReadonlyMap<string, Variable>, 
     if (text === undefined) refuse('line-too-long', path, MAX_POLICY_LINE)
     return text !== undefined && spend(text.length) ? { text, holes, placeholders } : verbatim('')
   }
-  return { expand, spend, used }
+  return { expand, spend, referenced }
 }
 
 /** In order, with repeated names. containerd drops an entry without `=`. */

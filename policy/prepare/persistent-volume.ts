@@ -12,6 +12,7 @@ import { isBelow, resolvePath, SERVICE_ACCOUNT } from '../mount-path.ts'
 import type { Finding } from '../types.ts'
 import { CDI_VARIABLE, VOLUME_DEVICE_PATH, volumeCdiDevice } from '../volume-device.ts'
 import {
+  type Claim,
   type ClaimPlan,
   type ClaimRecord,
   listClaims,
@@ -64,80 +65,123 @@ export type VolumeContext = {
   refuse: Refuse
 }
 
+/** A container's mount of a claim. `index` is as in `Mount`, and `at` is the path for refusals. */
+type ClaimUse = {
+  claim: Claim
+  container: PodContainer
+  index: number
+  mount: NonNullable<PodContainer['volumeMounts']>[number]
+  at: string
+}
+
 /** @returns `undefined` if no container mounts a claim. */
 export function planPersistentVolume(
   manifest: Manifest,
   context: VolumeContext,
 ): PersistentVolume | undefined {
-  const { refuse } = context
+  const uses = listClaimUses(manifest)
+  const [first] = uses
+  if (first === undefined) return undefined
+  const { claim, at: path } = first
+
+  const isServed = needsDiskServer(manifest.pod, claim, context)
+  checkClaimUses(manifest.pod, uses, first, isServed, context)
+  refuseCdiVariable(manifest, context)
+
+  const planClaim = isServed ? planServedClaim : planAttachedClaim
+  const plan: ClaimPlan & Partial<ServedClaim> = planClaim(manifest, claim, { ...context, path })
+
+  const name = claim.volume
+  const placeholder = nameOfPart(name, 'placeholder')
+  const pod = mountPlaceholders(plan.pod, uses, { name, placeholder, isServed })
+
+  let volumes = pod.volumes ?? []
+  let findings = plan.findings
+  if (!isServed) {
+    const inMemory = keepInMemory(pod, context)
+    volumes = inMemory.volumes
+    findings = [finding('VOLUME_NEEDS', `pod.yaml#${path}`), ...findings, ...inMemory.findings]
+  }
+
+  return {
+    ...plan,
+    name,
+    placeholder,
+    mounts: uses.filter((use) => use.claim === claim).map(describeMount),
+    claim: recordClaim(manifest, claim, plan.server?.name ?? manifest.name),
+    pod: { ...pod, volumes: [...volumes, { name: placeholder, emptyDir: MEMORY }] },
+    findings,
+  }
+}
+
+function listClaimUses(manifest: Manifest): ClaimUse[] {
   const claims = listClaims(manifest)
-  const uses = allContainers(manifest.pod).flatMap((container, index) =>
+  return allContainers(manifest.pod).flatMap((container, index) =>
     (container.volumeMounts ?? []).flatMap((mount) => {
       const claim = claims.get(mount.name)
       return claim ? [{ claim, container, index, mount, at: pathOf(container, mount) }] : []
     }),
   )
-  const [first] = uses
-  if (first === undefined) return undefined
+}
+
+function needsDiskServer(pod: Pod, claim: Claim, { isSimulated }: VolumeContext): boolean {
+  if (isPeerPod(pod)) return true
+  return isSimulated && claim.object !== undefined && specOf(claim).volumeMode !== 'Block'
+}
+
+/** @param first - Its claim is the only one that the pod may mount. */
+function checkClaimUses(
+  pod: Pod,
+  uses: readonly ClaimUse[],
+  first: ClaimUse,
+  isServed: boolean,
+  { hasSidecar, refuse }: VolumeContext,
+): void {
   const name = first.claim.volume
-  const own = uses.filter(({ claim }) => claim === first.claim)
-  const isServed =
-    isPeerPod(manifest.pod) ||
-    (context.isSimulated &&
-      first.claim.object !== undefined &&
-      specOf(first.claim).volumeMode !== 'Block')
   for (const { claim, container, mount, at } of uses) {
     if (claim !== first.claim) refuse('claim-second', at, quote(name))
-    else if (!isServed && runsBeside(manifest.pod, container, first.container))
-      refuse('claim-shared', at)
+    else if (!isServed && runsBeside(pod, container, first.container)) refuse('claim-shared', at)
     if (!isSubPath(mount.subPath)) refuse('claim-sub-path', `${at}.subPath`)
     if (!MOUNT_PATH.test(mount.mountPath)) refuse('claim-mount-path', `${at}.mountPath`)
   }
-  if (own.length > MAX_MOUNTS) refuse('claim-many-mounts', first.at, MAX_MOUNTS)
+
+  const mountCount = uses.filter(({ claim }) => claim === first.claim).length
+  if (mountCount > MAX_MOUNTS) refuse('claim-many-mounts', first.at, MAX_MOUNTS)
   if (!VOLUME_NAME.test(name)) refuse('field-invalid', first.at, 'A volume’s name is a DNS label')
-  if (context.hasSidecar) refuse('claim-helper-sidecar', first.at)
-  refuseCdiVariable(manifest, context)
-  const planClaim = isServed ? planServedClaim : planAttachedClaim
-  const plan: ClaimPlan & Partial<ServedClaim> = planClaim(manifest, first.claim, {
-    ...context,
-    path: first.at,
-  })
-  const placeholder = nameOfPart(name, 'placeholder')
-  const withDevice = mapContainers(plan.pod, (container) => {
-    const use = uses.find((one) => one.container === container)
+  if (hasSidecar) refuse('claim-helper-sidecar', first.at)
+}
+
+/** Replaces each mount of a claim with the placeholder, and requests the container's CDI device. */
+function mountPlaceholders(
+  pod: Pod,
+  uses: readonly ClaimUse[],
+  { name, placeholder, isServed }: { name: string; placeholder: string; isServed: boolean },
+): Pod {
+  const claimVolumes = new Set(uses.map(({ mount }) => mount.name))
+  return mapContainers(pod, (container) => {
+    const use = uses.find((candidate) => candidate.container === container)
     if (use === undefined) return container
+
     return {
       ...container,
       env: [...(container.env ?? []), { name: CDI_VARIABLE, value: volumeCdiDevice(use.index) }],
       ...(!isServed && { volumeDevices: [{ name, devicePath: VOLUME_DEVICE_PATH }] }),
       volumeMounts: container.volumeMounts?.map((mount) =>
-        claims.has(mount.name)
+        claimVolumes.has(mount.name)
           ? { name: placeholder, mountPath: normalize(mount.mountPath), readOnly: true }
           : mount,
       ),
     }
   })
-  const { volumes = [], findings } = isServed
-    ? { volumes: withDevice.volumes, findings: [] }
-    : keepInMemory(withDevice, context)
+}
+
+function describeMount({ container, index, mount }: ClaimUse): Mount {
   return {
-    ...plan,
-    name,
-    placeholder,
-    mounts: own.map(({ container, index, mount }) => ({
-      container: container.name,
-      index,
-      path: normalize(mount.mountPath),
-      readOnly: mount.readOnly === true,
-      subPath: normalize(`/${mount.subPath ?? ''}`).slice(1),
-    })),
-    claim: recordClaim(manifest, first.claim, plan.server?.name ?? manifest.name),
-    pod: { ...withDevice, volumes: [...volumes, { name: placeholder, emptyDir: MEMORY }] },
-    findings: [
-      ...(isServed ? [] : [finding('VOLUME_NEEDS', `pod.yaml#${first.at}`)]),
-      ...plan.findings,
-      ...findings,
-    ],
+    container: container.name,
+    index,
+    path: normalize(mount.mountPath),
+    readOnly: mount.readOnly === true,
+    subPath: normalize(`/${mount.subPath ?? ''}`).slice(1),
   }
 }
 
@@ -207,11 +251,14 @@ export function markPlaceholders(
   mounts: readonly PolicyMount[],
   refuse: Refuse,
 ): PolicyMount[] {
-  const paths = volume.mounts.filter((one) => one.container === container).map(({ path }) => path)
+  const paths = volume.mounts
+    .filter((mount) => mount.container === container)
+    .map(({ path }) => path)
   const isInside = isBelow(paths)
   const at = `${container}.volumeMounts.${volume.name}`
   for (const { destination, kind } of mounts) {
-    const isRepeated = mounts.filter((one) => normalize(one.destination) === destination).length > 1
+    const isRepeated =
+      mounts.filter((mount) => normalize(mount.destination) === destination).length > 1
     // The token's path is resolved first, so that a claim at /var stays possible beside it.
     const isToken = kind === 'files' && destination === SERVICE_ACCOUNT
     const isCovered = isInside(isToken ? resolvePath(destination) : destination)

@@ -99,56 +99,74 @@ export function readManifest(
   refuse?: Refuse,
 ): Manifest {
   const { object, title, template, path, namespace, isIndexed } = chosen
-  const document = documents[object.document]
-  const lineOf = (at: string) => {
-    const steps = at.split(/[.[\]]+/)
-    const tries =
-      steps[0] === 'spec'
-        ? [steps.slice(1)]
-        : ['containers', 'initContainers'].map((list) => [list, ...steps])
-    return Math.max(...tries.map((rest) => document?.lineOf([...path, 'spec', ...rest]) ?? 1))
-  }
-  const write: Manifest['write'] = (pod, { name, value }, edits = []) => {
-    const metadata = asRecord(template.metadata)
-    const annotations = { ...asRecord(metadata.annotations), [name]: value }
-    const changes = [
-      [[...path, 'metadata'], { ...metadata, annotations }],
-      [[...path, 'spec'], pod],
-    ] as const
-    const isPinned = findPinnedSources(pod)
-    const unfold = (one: YamlDocument) =>
-      one.mayBeFolded && isPinned(one.value) ? ([[[], one.value]] as const) : []
-    const texts = documents.map((one, index) =>
-      one.write([
-        ...(one === document ? changes : unfold(one)),
-        ...edits.flatMap((edit) =>
-          edit.document === index ? [[edit.path, edit.value] as const] : [],
-        ),
-      ]),
-    )
-    const text = texts.join('---\n')
-    // kubectl up to 1.32 reads a file that begins with a brace as JSON.
-    return text.trimStart().startsWith('{') ? `---\n${text}` : text
-  }
+  const lineOf = (at: string) => findLine(documents[object.document], path, at)
   const values = documents.map(({ value }) => value)
+
   return {
     pod: readSpec(template.spec, lineOf, refuse),
     ...readResources(values, namespace),
     workload: object,
     template: { ...object, path, value: template },
     claims: findClaims(objects, namespace),
-    neighbours: objects.filter((one) => {
-      const its = asRecord(one.value.metadata).namespace
-      return one !== object && (its == null || namespace == null || its === namespace)
-    }),
+    neighbours: objects.filter((other) => other !== object && mayBeInNamespace(other, namespace)),
     annotations: asRecord(asRecord(template.metadata).annotations),
     kind: chosen.kind,
     name: chosen.name,
     isBarePod: title.startsWith('Pod/'),
     isIndexed,
-    overrides: documents.flatMap((one) => one.overrides),
+    overrides: documents.flatMap((document) => document.overrides),
     lineOf,
-    write,
+    write: createWriter(documents, chosen),
+  }
+}
+
+/** An object without a namespace gets one only when it is applied. */
+function mayBeInNamespace({ value }: ManifestObject, namespace: unknown): boolean {
+  const ownNamespace = asRecord(value.metadata).namespace
+  return ownNamespace == null || namespace == null || ownNamespace === namespace
+}
+
+/** @param refusalPath - Begins with `spec`, or with the name of a container of either list. */
+function findLine(
+  document: YamlDocument | undefined,
+  templatePath: readonly string[],
+  refusalPath: string,
+): number {
+  const steps = refusalPath.split(/[.[\]]+/)
+  const lineAt = (path: string[]): number => document?.lineOf([...templatePath, ...path]) ?? 1
+  if (steps[0] === 'spec') return lineAt(steps)
+
+  return Math.max(
+    lineAt(['spec', 'containers', ...steps]),
+    lineAt(['spec', 'initContainers', ...steps]),
+  )
+}
+
+function createWriter(
+  documents: readonly YamlDocument[],
+  { object, template, path }: Workload,
+): Manifest['write'] {
+  return (pod, annotation, edits = []) => {
+    const metadata = asRecord(template.metadata)
+    const annotations = { ...asRecord(metadata.annotations), [annotation.name]: annotation.value }
+    const isPinned = findPinnedSources(pod)
+
+    const texts = documents.map((document, index) => {
+      const changes: [path: readonly string[], value: unknown][] = []
+      if (index === object.document) {
+        changes.push([[...path, 'metadata'], { ...metadata, annotations }])
+        changes.push([[...path, 'spec'], pod])
+      } else if (document.mayBeFolded && isPinned(document.value)) {
+        // Writing the whole document anew unfolds its text, which Helm would otherwise change.
+        changes.push([[], document.value])
+      }
+      for (const edit of edits) if (edit.document === index) changes.push([edit.path, edit.value])
+      return document.write(changes)
+    })
+
+    const text = texts.join('---\n')
+    // kubectl up to 1.32 reads a file that begins with a brace as JSON.
+    return text.trimStart().startsWith('{') ? `---\n${text}` : text
   }
 }
 

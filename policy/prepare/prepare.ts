@@ -75,7 +75,8 @@ export function prepareWithManifest(
   const { refuse, settle } = createRefusalReport()
   const parsed = parsePod(input.podYaml, input.workload, refuse)
   const draft = draftRelease(parsed, input, refuse)
-  const { manifest, files, containers, app } = draft
+  const { manifest, files, app } = draft
+
   const policyRego = joinPolicy(EIGENX_RULES, draft.data)
   if (longestLine(policyRego) > MAX_POLICY_LINE)
     refuse('line-too-long', 'spec.containers', MAX_POLICY_LINE)
@@ -87,30 +88,23 @@ export function prepareWithManifest(
       MAX_POLICY,
       `the policy exceeds ${MAX_POLICY} characters`,
     )
+
   const initdataToml = stringifyInitdata({
     algorithm: input.algorithm ?? 'sha384',
     data: { ...files, 'policy.rego': policyRego },
   })
-  const full = encodeInitdata(utf8ToBytes(initdataToml))
-  const isShort = needsShortForm(full, files, input.estimateLogins?.(manifest))
+  const fullForm = encodeInitdata(utf8ToBytes(initdataToml))
+  const isShort = needsShortForm(fullForm, files, input.estimateLogins?.(manifest))
   const annotation = {
     name: INITDATA_ANNOTATION,
-    value: isShort ? encodeInitdata(shortenInitdata(parseInitdata(utf8ToBytes(full))).toml) : full,
+    value: isShort ? toShortForm(fullForm) : fullForm,
   }
+
   // Parse the output again, so that the pin covers the initdata as an operator reads it.
   const { initdata, pins, verdict } = describeInitdata(utf8ToBytes(annotation.value))
-  const same = containers.filter(({ imageDigest }) => imageDigest === app?.imageDigest)
-  const { document, path } = manifest.template
-  const annotations = Object.entries(input.annotations ?? {}).map(([name, value]) => ({
-    document,
-    path: [...path, 'metadata', 'annotations', name],
-    value,
-  }))
+
   return {
-    podYaml: [
-      manifest.write(manifest.pod, annotation, [...draft.edits, ...annotations]),
-      ...draft.added.map(writeNewYaml),
-    ].join('---\n'),
+    podYaml: writePodYaml(draft, annotation, input.annotations),
     manifest,
     claim: draft.claim,
     policyRego,
@@ -119,7 +113,7 @@ export function prepareWithManifest(
     annotation,
     pins,
     imageDigest: app?.imageDigest ?? '',
-    registry: app && same.every(({ registry }) => registry === app.registry) ? app.registry : '',
+    registry: findAppRegistry(draft),
     sealed: brokerPort(files) === undefined ? [] : draft.sealed,
     findings: [
       ...draft.findings,
@@ -127,6 +121,34 @@ export function prepareWithManifest(
       ...verdict.findings,
     ],
   }
+}
+
+function toShortForm(annotationValue: string): string {
+  const initdata = parseInitdata(utf8ToBytes(annotationValue))
+  return encodeInitdata(shortenInitdata(initdata).toml)
+}
+
+function writePodYaml(
+  { manifest, edits, added }: Draft,
+  initdataAnnotation: PreparedRelease['annotation'],
+  otherAnnotations: ToolkitInput['annotations'],
+): string {
+  const { document, path } = manifest.template
+  const annotationEdits = Object.entries(otherAnnotations ?? {}).map(([name, value]) => ({
+    document,
+    path: [...path, 'metadata', 'annotations', name],
+    value,
+  }))
+
+  const edited = manifest.write(manifest.pod, initdataAnnotation, [...edits, ...annotationEdits])
+  return [edited, ...added.map(writeNewYaml)].join('---\n')
+}
+
+/** @returns An empty string if the pod pulls the app's image from several repositories. */
+function findAppRegistry({ app, containers }: Draft): string {
+  if (app === undefined) return ''
+  const withAppImage = containers.filter(({ imageDigest }) => imageDigest === app.imageDigest)
+  return withAppImage.every(({ registry }) => registry === app.registry) ? app.registry : ''
 }
 
 export type InitdataDescription = {

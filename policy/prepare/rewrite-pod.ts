@@ -35,54 +35,49 @@ export type RewrittenPod = {
 export function rewritePod(parsed: Manifest, input: ToolkitInput, refuse: Refuse): RewrittenPod {
   const { helperImage, appContainer, diskServer, isSimulated = false } = input
   const hasSidecar = helperImage !== undefined
+  const configOf = ({ image }: PodContainer) => ownValue(input.imageConfigs, image)
+
   const edited = input.editPod?.(parsed.pod) ?? parsed.pod
   checkPod(edited, refuse, input.allowExecProbes === true)
   checkHostAliases(edited, refuse, input.guardedStart === true && input.pinHosts === true)
-  const configOf = ({ image }: PodContainer) => ownValue(input.imageConfigs, image)
+
   const convert = input.convertVolumes === true
   const volume = planPersistentVolume(
     { ...parsed, pod: edited },
     { configOf, convert, hasSidecar, diskServer, isSimulated, refuse },
   )
+  const withVolume = volume?.pod ?? edited
+
   const guardTable = describeGuard(input, refuse)
   const isMarked = input.guardedStart === true
   // The marker takes the place of the guard's CDI device.
   const isGuarded = guardTable !== '' && !isMarked
   if (isGuarded && !volume) refuseCdiVariable({ ...parsed, pod: edited }, { configOf, refuse })
-  const own = isGuarded ? requestGuardDevice(volume?.pod ?? edited) : (volume?.pod ?? edited)
-  const pod = hasSidecar ? addHelper(own, helperImage, input.files['eigenx.toml'] ?? '') : own
-  const written = allContainers(pod)
-  if (new Set(written.map(({ name }) => name)).size !== written.length)
-    refuse('names-twice', 'spec.containers')
-  // With a report device, an unlisted container could attest, and so get the app key by itself.
-  const guardsTpm =
-    namedPlatform(input.files)?.cloudTpm !== undefined || input.helperAccess !== undefined
-  const makeContainers = (of: Pod, report: Refuse): PreparedContainer[] =>
-    allContainers(of).map((item) =>
-      makeContainer({ ...parsed, pod: of }, item, {
-        config: configOf(item),
-        tagDigest: ownValue(input.tagDigests, item.image),
-        guardsTpm,
-        refuse: report,
-      }),
-    )
-  const unmarked = makeContainers(pod, refuse)
+  const withGuard = isGuarded ? requestGuardDevice(withVolume) : withVolume
+
+  const eigenxToml = input.files['eigenx.toml'] ?? ''
+  const pod = hasSidecar ? addHelper(withGuard, helperImage, eigenxToml) : withGuard
+  const names = allContainers(pod).map(({ name }) => name)
+  if (new Set(names).size !== names.length) refuse('names-twice', 'spec.containers')
+
+  const manifest = { ...parsed, pod }
+  const unmarked = resolveContainers(manifest, input, refuse)
   for (const container of unmarked) refuseMarked(container, refuse)
+
+  // Guarded start puts a marker before each command, so the containers are resolved again.
   const start = isMarked
-    ? planGuardedStart(
-        { ...parsed, pod },
-        unmarked,
-        configOf,
-        refuse,
-        input.secretOf,
-        input.isTemplate,
-      )
+    ? planGuardedStart(manifest, unmarked, configOf, refuse, input.secretOf, input.isTemplate)
     : undefined
   // Refusals are about the manifest as it was written.
-  const containers = start ? makeContainers(start.pod, () => {}) : unmarked
-  const app = containers.find(({ name }) => name === (appContainer ?? name))
+  const containers = start
+    ? resolveContainers({ ...parsed, pod: start.pod }, input, () => {})
+    : unmarked
+
+  const appName = appContainer ?? containers[0]?.name
+  const app = containers.find(({ name }) => name === appName)
   if (app === undefined)
     refuse('no-such-container', 'spec.containers', JSON.stringify(appContainer))
+
   return {
     pod,
     configOf,
@@ -96,6 +91,25 @@ export function rewritePod(parsed: Manifest, input: ToolkitInput, refuse: Refuse
     isGuarded,
     isMarked,
   }
+}
+
+function resolveContainers(
+  manifest: Manifest,
+  input: ToolkitInput,
+  refuse: Refuse,
+): PreparedContainer[] {
+  // With a report device, an unlisted container could attest, and so get the app key by itself.
+  const guardsTpm =
+    namedPlatform(input.files)?.cloudTpm !== undefined || input.helperAccess !== undefined
+
+  return allContainers(manifest.pod).map((container) =>
+    makeContainer(manifest, container, {
+      config: ownValue(input.imageConfigs, container.image),
+      tagDigest: ownValue(input.tagDigests, container.image),
+      guardsTpm,
+      refuse,
+    }),
+  )
 }
 
 const ownValue = <T>(

@@ -76,6 +76,7 @@ export function planVolumes(
         !pin?.(mount)
       )
         refuse('sealed-file', pathOf(container, mount))
+
   const parted = splitScratch(manifest.pod, findings, refuse)
   findings.push(...reportUnknownSubPaths(parted, files))
   const pod = splitFiles(parted, { files, opensSealed, pin, configOf }, findings, refuse)
@@ -85,7 +86,8 @@ export function planVolumes(
     mounts: makeMounts(pod, container, volumes, opensSealed, refuse),
   }))
   const copied = own.flatMap(({ mounts }) => mounts.filter(({ kind }) => kind !== 'scratch'))
-  const copies = new Set([...POD_FILES, ...copied.map((one) => one.destination)].map(lastStep))
+  const copies = new Set([...POD_FILES, ...copied.map((mount) => mount.destination)].map(lastStep))
+
   const mounts = own.map(({ container, mounts }): [string, PolicyMount[]] => {
     const ofImage = makeImageVolumes(container, configOf(container), copies, refuse)
     const all = [...mounts, ...ofImage]
@@ -102,6 +104,7 @@ export function planVolumes(
         )
     return [container.name, all]
   })
+
   const isShared = allContainers(pod)
     .flatMap(({ volumeMounts = [] }) => volumeMounts)
     .some((mount) => !isInMemory(volumes.get(mount.name)) && !isToken(mount, volumes))
@@ -249,7 +252,7 @@ function findBlocked(
     (mount) =>
       mount.subPath !== undefined &&
       isInside(mount.mountPath) &&
-      files.get(mount.name)?.some((one) => one === UNKNOWN || one.path === partOf(mount)),
+      files.get(mount.name)?.some((entry) => entry === UNKNOWN || entry.path === partOf(mount)),
   )
   if (file !== undefined || !pin?.(folder)) return file?.mountPath
   const hasToken =
@@ -260,50 +263,75 @@ function findBlocked(
   ].find(isInside)
 }
 
+/** Replaces the mount of a folder with a mount for each of its files, where that is needed. */
 function splitFiles(pod: Pod, context: SplitContext, findings: Finding[], refuse: Refuse): Pod {
   const volumes = new Map((pod.volumes ?? []).map((volume) => [volume.name, volume]))
   const { files, opensSealed, configOf } = context
+
   return mapMounts(pod, (container, mount) => {
     const volume = volumes.get(mount.name)
     if (volume === undefined || isInMemory(volume) || isToken(mount, volumes)) return [mount]
     if (opensSealed && isScratch(volume)) refuse('sealed-in-volume', `spec.volumes.${volume.name}`)
     if (!isFiles(volume)) return [mount]
+
     const part = partOf(mount)
-    const shown = (files.get(mount.name) ?? []).filter(({ path }) => isWithin(path, part))
-    if (part !== '/' && shown.every(({ path }) => path === part)) return [mount]
-    const blocked = findBlocked(pod, container, mount, context)
+    const mountedFiles = (files.get(mount.name) ?? []).filter(({ path }) => isWithin(path, part))
+    const isSingleFile = part !== '/' && mountedFiles.every(({ path }) => path === part)
+    if (isSingleFile) return [mount]
+
+    const blockedPath = findBlocked(pod, container, mount, context)
     const hasScratch = [linksOf(configOf(container)), USUAL_LINKS].some((links) =>
       holdsScratch(mount.mountPath, container, volumes, links),
     )
-    if (!opensSealed && !hasScratch && blocked === undefined) return [mount]
-    const isListable = shown.every(({ path }) => COPY_NAME.test(lastStep(path)))
-    if (!isListable || shown.length > MAX_MOUNTS) {
+    const needsSplit = opensSealed || hasScratch || blockedPath !== undefined
+    if (!needsSplit) return [mount]
+
+    const isListable = mountedFiles.every(({ path }) => COPY_NAME.test(lastStep(path)))
+    if (!isListable || mountedFiles.length > MAX_MOUNTS) {
       if (opensSealed) refuse('sealed-in-folder', `spec.volumes.${volume.name}`)
-      else if (blocked !== undefined)
-        refuse('mount-point-read-only', pathOf(container, mount), quote(blocked))
+      else if (blockedPath !== undefined)
+        refuse('mount-point-read-only', pathOf(container, mount), quote(blockedPath))
       return [mount]
     }
-    const at = `pod.yaml#${pathOf(container, mount)}`
-    findings.push(
-      blocked !== undefined && !opensSealed && !hasScratch
-        ? finding('VOLUME_SPLIT:blocked', at, quote(mount.mountPath), quote(blocked))
-        : finding(
-            opensSealed ? 'VOLUME_SPLIT:files' : 'VOLUME_SPLIT:around',
-            at,
-            quote(mount.mountPath),
-          ),
-    )
-    // A mount deeper in the folder hides the files at its place.
-    const isDeeper = isBelow([mount.mountPath])
-    const deeper = (container.volumeMounts ?? []).filter(({ mountPath }) => isDeeper(mountPath))
-    return [...new Set(shown.map(({ path }) => path))]
-      .map((path) => ({
-        ...mount,
-        mountPath: clean(`${mount.mountPath}/${path.slice(part.length)}`),
-        subPath: path.slice(1),
-      }))
-      .filter((file) => !deeper.some(({ mountPath }) => isWithin(file.mountPath, clean(mountPath))))
+
+    findings.push(reportSplit(container, mount, { opensSealed, hasScratch, blockedPath }))
+    return mountEachFile(container, mount, mountedFiles)
   })
+}
+
+type SplitReasons = { opensSealed: boolean; hasScratch: boolean; blockedPath: string | undefined }
+
+function reportSplit(
+  container: PodContainer,
+  mount: VolumeMount,
+  { opensSealed, hasScratch, blockedPath }: SplitReasons,
+): Finding {
+  const at = `pod.yaml#${pathOf(container, mount)}`
+  const folder = quote(mount.mountPath)
+  if (opensSealed) return finding('VOLUME_SPLIT:files', at, folder)
+  if (hasScratch || blockedPath === undefined) return finding('VOLUME_SPLIT:around', at, folder)
+  return finding('VOLUME_SPLIT:blocked', at, folder, quote(blockedPath))
+}
+
+function mountEachFile(
+  container: PodContainer,
+  folder: VolumeMount,
+  files: readonly VolumeFile[],
+): VolumeMount[] {
+  const part = partOf(folder)
+  const paths = new Set(files.map(({ path }) => path))
+  const fileMounts = [...paths].map((path) => ({
+    ...folder,
+    mountPath: clean(`${folder.mountPath}/${path.slice(part.length)}`),
+    subPath: path.slice(1),
+  }))
+
+  // A mount deeper in the folder hides the files at its place.
+  const isDeeper = isBelow([folder.mountPath])
+  const deeper = (container.volumeMounts ?? []).filter(({ mountPath }) => isDeeper(mountPath))
+  return fileMounts.filter(
+    (file) => !deeper.some(({ mountPath }) => isWithin(file.mountPath, clean(mountPath))),
+  )
 }
 
 function holdsScratch(

@@ -249,42 +249,57 @@ export function reportCapabilities(
   if (strong.length > 0) findings.push(finding('CONTAINER_PRIVILEGED', path, strong.join(', ')))
 }
 
+type Mount = { path: string; destination: string; kind: JsonValue | undefined }
+
+const isVolumeKind = (kind: Mount['kind']): boolean => kind === 'scratch' || kind === 'persistent'
+
 function readMounts(value: JsonValue | undefined, path: string, findings: FindingSink): void {
-  const folders: string[] = []
-  const volumes: [path: string, destination: string][] = []
-  readList(value, path, findings).forEach((item, index) => {
-    const at = `${path}[${index}]`
-    const mount = readObject(item, at, findings)
-    if (mount === undefined) return
-    const isVolume = mount.kind === 'scratch' || mount.kind === 'persistent'
-    const keys = ['destination', 'kind', 'read_only', ...(isVolume ? ['volume', 'medium'] : [])]
-    reportUnknownKeys(mount, keys, at, findings)
-    const destination = readString(mount.destination, `${at}.destination`, findings) ?? ''
-    if (typeof mount.read_only !== 'boolean')
-      findings.push(malformed(`${at}.read_only`, 'a boolean'))
-    if (mount.kind === 'files') folders.push(destination)
-    if (isVolume) volumes.push([at, destination])
-    if (mount.kind === 'files') findings.push(hostFiles(at, destination))
-    else if (mount.kind === 'file') findings.push(finding('HOST_FILE', at, quote(destination)))
-    else if (mount.kind === 'image_volume') findings.push(scratch(at, destination))
-    else if (isVolume) {
-      const code = mount.kind === 'scratch' ? 'SCRATCH_MOUNT' : 'VOLUME_DEVICE'
-      findings.push(finding(code, at, quote(destination)))
-      if (typeof mount.volume !== 'string' || !VOLUME_NAME.test(mount.volume))
-        findings.push(malformed(`${at}.volume`, 'the name of a volume'))
-      if (mount.medium !== undefined && mount.medium !== 'Memory')
-        findings.push(malformed(`${at}.medium`, '"Memory" or absent'))
-    } else
-      findings.push(
-        malformed(`${at}.kind`, '"scratch", "persistent", "files", "file" or "image_volume"'),
-      )
-  })
-  const isInFolder = isBelow([...folders, ...POD_FILES])
-  const paths = [...folders, ...volumes.map(([, destination]) => destination)]
-  const isAmbiguous = folders.length > 0 && paths.some(isUnmountable)
-  for (const [at, destination] of volumes)
-    if (isAmbiguous || isInFolder(destination))
-      findings.push(finding('VOLUME_IN_HOST_FOLDER', at, quote(destination)))
+  const mounts = readList(value, path, findings).flatMap(
+    (item, index) => readMount(item, `${path}[${index}]`, findings) ?? [],
+  )
+  const hostFolders = mounts
+    .filter(({ kind }) => kind === 'files')
+    .map(({ destination }) => destination)
+  const volumes = mounts.filter(({ kind }) => isVolumeKind(kind))
+
+  // The host can replace an entry of its folder, and Linux then detaches what was mounted there.
+  const isInHostFolder = isBelow([...hostFolders, ...POD_FILES])
+  const destinations = [...hostFolders, ...volumes.map(({ destination }) => destination)]
+  const isAmbiguous = hostFolders.length > 0 && destinations.some(isUnmountable)
+  for (const volume of volumes)
+    if (isAmbiguous || isInHostFolder(volume.destination))
+      findings.push(finding('VOLUME_IN_HOST_FOLDER', volume.path, quote(volume.destination)))
+}
+
+function readMount(value: JsonValue, path: string, findings: FindingSink): Mount | undefined {
+  const object = readObject(value, path, findings)
+  if (object === undefined) return undefined
+
+  const isVolume = isVolumeKind(object.kind)
+  const keys = ['destination', 'kind', 'read_only', ...(isVolume ? ['volume', 'medium'] : [])]
+  reportUnknownKeys(object, keys, path, findings)
+  const destination = readString(object.destination, `${path}.destination`, findings) ?? ''
+  if (typeof object.read_only !== 'boolean')
+    findings.push(malformed(`${path}.read_only`, 'a boolean'))
+
+  const mount = { path, destination, kind: object.kind }
+  findings.push(reportMountKind(mount))
+
+  if (isVolume) {
+    if (typeof object.volume !== 'string' || !VOLUME_NAME.test(object.volume))
+      findings.push(malformed(`${path}.volume`, 'the name of a volume'))
+    if (object.medium !== undefined && object.medium !== 'Memory')
+      findings.push(malformed(`${path}.medium`, '"Memory" or absent'))
+  }
+  return mount
+}
+
+function reportMountKind({ path, destination, kind }: Mount): Finding {
+  if (kind === 'files') return hostFiles(path, destination)
+  if (kind === 'file') return finding('HOST_FILE', path, quote(destination))
+  if (kind === 'scratch' || kind === 'image_volume') return scratch(path, destination)
+  if (kind === 'persistent') return finding('VOLUME_DEVICE', path, quote(destination))
+  return malformed(`${path}.kind`, '"scratch", "persistent", "files", "file" or "image_volume"')
 }
 
 /** A DNS label: the rules compare it with the last part of the storage's path. */

@@ -25,6 +25,10 @@ const BYTES_PER_TOKEN = 2048
 const SEPARATOR = /(?<=^|\n)---(?![^ \t\n#])/
 /** Characters that replace spaces in text copied from web pages. */
 const NO_BREAK_SPACE = /(?:^ *|[:-])\u00a0|\u00a0:/
+/** A line that is not blank, a comment, a directive or the end mark `...`. */
+const CONTENT_LINE = /^(?!%|\.\.\.\s)[ \t]*[^ \t\n#]/m
+const COMMENT_LINES = /^ *#[ -~]*\n/gm
+const FOLDED_HEADER = /[ \t]>[-+\d]{0,2}(?:[ \t]|$)/m
 /** Server-set fields in the output of `kubectl get`. They make `apply` fail once the object changes. */
 const SERVER_FIELDS = ['resourceVersion', 'uid']
 
@@ -61,60 +65,91 @@ export type YamlDocument = {
 export function readYaml(given: string, refuse: Refuse): YamlDocument[] {
   if (given.length > MAX_YAML_CHARACTERS) throw tooLarge('characters', MAX_YAML_CHARACTERS)
   const text = given.replace(/^\ufeff/, '').replace(/\r\n?/g, '\n')
-  const budget = { expansion: MAX_ALIAS_EXPANSION }
+  const limits = { budget: { expansion: MAX_ALIAS_EXPANSION }, countToken: createTokenCounter() }
+
+  const documents: YamlDocument[] = []
+  let leadingComments = ''
+  for (const part of splitAtSeparators(text)) {
+    limits.countToken()
+    if (CONTENT_LINE.test(part.source)) {
+      documents.push(readDocument(part, leadingComments, limits, refuse))
+      leadingComments = ''
+    } else {
+      // Comments between two separators go with the next document.
+      leadingComments += part.source.match(COMMENT_LINES)?.join('') ?? ''
+    }
+  }
+  return documents
+}
+
+/** Shared by the documents of a file. */
+type Limits = Pick<TreeContext, 'budget'> & { countToken: () => void }
+
+function createTokenCounter(): () => void {
   let tokens = 0
   const fitting = Math.floor(getHeapStatistics().heap_size_limit / BYTES_PER_TOKEN)
-  const countToken = (): void => {
+  return (): void => {
     if (++tokens > MAX_YAML_TOKENS) throw tooLarge('tokens', MAX_YAML_TOKENS)
     if (tokens > fitting)
       throw tooLarge('tokens, the limit for this size of heap (--max-old-space-size)', fitting)
   }
-  const documents: YamlDocument[] = []
-  let [nextLine, nextOffset, carried] = [1, 0, '']
-  for (const part of text.split(SEPARATOR)) {
-    countToken()
+}
+
+/** The text between two separators. `firstLine`, `offset` and `length` give its place in the file. */
+type Part = { source: string; firstLine: number; offset: number; length: number }
+
+function* splitAtSeparators(text: string): Generator<Part> {
+  let firstLine = 1
+  let start = 0
+  for (const written of text.split(SEPARATOR)) {
     // Joined files may each have a byte order mark. Kubernetes ends the last line, too.
-    const source = part.replace(/^(\n?)\ufeff/, '$1').replace(/(?<!\n)$/, '\n')
-    const positionOf = createPositions(source, nextLine)
-    const offset = nextOffset + Number(/^\n?\ufeff/.test(part))
-    nextOffset += part.length + '---'.length
-    nextLine += part.split('\n').length - 1
-    // Comments between two separators go with the next document.
-    if (!/^(?!%|\.\.\.\s)[ \t]*[^ \t\n#]/m.test(source)) {
-      carried += source.match(/^ *#[ -~]*\n/gm)?.join('') ?? ''
-      continue
-    }
-    const overrides: { key: string; line: number }[] = []
-    const context: TreeContext = {
-      budget,
-      onOverride: (key, offset) => overrides.push({ key, line: positionOf(offset).line }),
-      refuse: (why, offset, named) => {
-        const { line, column } = positionOf(Math.min(offset, part.length))
-        const [written = ''] = source.slice(offset - column + 1).split('\n', 1)
-        const cause = NO_BREAK_SPACE.test(written) ? 'The line has a no-break space' : named
-        return refuse(why, [`line ${line}, column ${column}`, cause].filter(Boolean).join('. '))
-      },
-    }
-    const syntax = parseDocument(source, { ...context, countToken })
-    const tree = buildTree(syntax.contents, source, context)
-    const lead = carried
-    carried = ''
-    documents.push({
-      value: tree.value,
-      tree,
-      offset,
-      overrides,
-      mayBeFolded: /[ \t]>[-+\d]{0,2}(?:[ \t]|$)/m.test(source),
-      lineOf: (path) => positionOf(findOffset(tree, path)).line,
-      write: (changes) => {
-        const all = [...changes, ...withoutServerFields(tree.value)]
-        if (all.length === 0) return lead + source.replace(/^[ \t]*\n/, '')
-        const value = all.reduce((changed, [path, to]) => setIn(changed, path, to), tree.value)
-        return lead + writeYaml(value, tree, syntax)
-      },
-    })
+    const source = written.replace(/^(\n?)\ufeff/, '$1').replace(/(?<!\n)$/, '\n')
+    const hasByteOrderMark = /^\n?\ufeff/.test(written)
+    const offset = hasByteOrderMark ? start + 1 : start
+    yield { source, firstLine, offset, length: written.length }
+
+    start += written.length + '---'.length
+    firstLine += written.split('\n').length - 1
   }
-  return documents
+}
+
+function readDocument(
+  part: Part,
+  leadingComments: string,
+  { budget, countToken }: Limits,
+  refuse: Refuse,
+): YamlDocument {
+  const { source } = part
+  const positionOf = createPositions(source, part.firstLine)
+  const overrides: { key: string; line: number }[] = []
+  const context: TreeContext = {
+    budget,
+    onOverride: (key, offset) => overrides.push({ key, line: positionOf(offset).line }),
+    refuse: (why, offset, givenCause) => {
+      const { line, column } = positionOf(Math.min(offset, part.length))
+      const [written = ''] = source.slice(offset - column + 1).split('\n', 1)
+      const cause = NO_BREAK_SPACE.test(written) ? 'The line has a no-break space' : givenCause
+      return refuse(why, [`line ${line}, column ${column}`, cause].filter(Boolean).join('. '))
+    },
+  }
+
+  const syntax = parseDocument(source, { ...context, countToken })
+  const tree = buildTree(syntax.contents, source, context)
+
+  return {
+    value: tree.value,
+    tree,
+    offset: part.offset,
+    overrides,
+    mayBeFolded: FOLDED_HEADER.test(source),
+    lineOf: (path) => positionOf(findOffset(tree, path)).line,
+    write: (changes) => {
+      const all = [...changes, ...withoutServerFields(tree.value)]
+      if (all.length === 0) return leadingComments + source.replace(/^[ \t]*\n/, '')
+      const value = all.reduce((changed, [path, to]) => setIn(changed, path, to), tree.value)
+      return leadingComments + writeYaml(value, tree, syntax)
+    },
+  }
 }
 
 function createPositions(

@@ -24,6 +24,7 @@ const CAUSES: Readonly<Partial<Record<ErrorCode, string>>> = {
 const UNEXPECTED = 'Unexpected text; check the indentation, or quote the value'
 /** Between other characters in quotes, U+2028 and U+2029 are kept. */
 const KEPT_IN_QUOTES = /(?<=[^\s\\])[\u2028\u2029](?=\S)/g
+const FLOW_DELIMITER = /[,[\]{}]/
 
 type SyntaxContext = Pick<TreeContext, 'refuse'> & { countToken: () => void }
 
@@ -92,28 +93,43 @@ function* parseTokens(text: string, { refuse, countToken }: SyntaxContext): Gene
   let previous = ''
   for (const lexeme of new GoLexer().lex(text)) {
     const { offset } = parser
+    // The lexer announces a plain or block scalar with a mark, which is not in the text.
     const isText = previous === CST.SCALAR
-    const isMark = [CST.SCALAR, CST.DOCUMENT, CST.FLOW_END].includes(lexeme)
-    if (!isMark || isText) {
+    const isMark = !isText && [CST.SCALAR, CST.DOCUMENT, CST.FLOW_END].includes(lexeme)
+    if (!isMark) {
       countToken()
-      const isQuoted = !isText && /^["']/.test(lexeme)
-      const bad = (isQuoted ? lexeme.replace(KEPT_IN_QUOTES, ' ') : lexeme).search(NEEDS_ESCAPE)
-      if (bad >= 0) throw refuse('malformed', offset + bad, describeCharacter(lexeme, bad))
+      const index = findUnescaped(lexeme, isText)
+      if (index >= 0) throw refuse('malformed', offset + index, describeCharacter(lexeme, index))
     }
-    const isTight = !isText && /[,[\]{}]/.test(text.charAt(offset + lexeme.length))
+
+    /** @returns The index of the first character that needs an escape, or -1. */
+    function findUnescaped(lexeme: string, isText: boolean): number {
+      const isQuoted = !isText && /^["']/.test(lexeme)
+      const checked = isQuoted ? lexeme.replace(KEPT_IN_QUOTES, ' ') : lexeme
+      return checked.search(NEEDS_ESCAPE)
+    }
+
+    /** A plain colon follows neither a quote nor a closing bracket. */
+    function isTagOrPlainColon(lexeme: string, characterBefore: string): boolean {
+      if (lexeme === ':') return /[^"'\]}]/.test(characterBefore)
+      return lexeme.startsWith('!')
+    }
+
     // To Go, `[a:, b]` holds the text "a:", `[!a, b]` one item, and `[?a]` a map.
+    const touchesDelimiter = !isText && FLOW_DELIMITER.test(text.charAt(offset + lexeme.length))
     const isAmbiguous = isText
       ? lexeme.startsWith('?')
-      : isTight &&
-        (lexeme[0] === '!' || (lexeme === ':' && /[^"'\]}]/.test(text.charAt(offset - 1))))
+      : touchesDelimiter && isTagOrPlainColon(lexeme, text.charAt(offset - 1))
     if (isAmbiguous && parser.stack.some(({ type }) => type === 'flow-collection'))
       throw refuse('malformed', offset, 'In brackets, quote this text or add a space')
-    // The dash of `[cat, -]` is text.
-    const mark = isTight && lexeme === '-' ? parser.next(CST.SCALAR) : []
-    for (const token of [...mark, ...parser.next(lexeme)]) {
+
+    // The dash of `[cat, -]` is text, so it gets the mark of a scalar.
+    const markTokens = touchesDelimiter && lexeme === '-' ? parser.next(CST.SCALAR) : []
+    for (const token of [...markTokens, ...parser.next(lexeme)]) {
       if (token.type === 'error') throw refuse('malformed', token.offset, UNEXPECTED)
       yield token
     }
+
     if (parser.stack.length > MAX_YAML_DEPTH) throw refuse('nested', offset)
     previous = lexeme
   }

@@ -4,7 +4,16 @@
  * @module
  */
 import { isDeepStrictEqual } from 'node:util'
-import { isAlias, isMap, isScalar, isSeq, type ParsedNode, type Scalar, type YAMLMap } from 'yaml'
+import {
+  type Alias,
+  isAlias,
+  isMap,
+  isScalar,
+  isSeq,
+  type ParsedNode,
+  type Scalar,
+  type YAMLMap,
+} from 'yaml'
 import {
   nameOfNumber,
   resolveBlock,
@@ -51,81 +60,131 @@ export function buildTree(
   document: string,
   context: TreeContext,
 ): YamlTree {
-  const { refuse, onOverride, budget } = context
-  const malformed = (node: ParsedNode | null, cause: string): Error =>
-    refuse('malformed', node?.range[0] ?? 0, cause)
+  return build({ ...context, document, anchors: new Map() }, root)
+}
+
+type Builder = TreeContext & {
+  document: string
   /** `undefined` while the anchored value is being read. */
-  const anchors = new Map<string, YamlTree | undefined>()
+  anchors: Map<string, YamlTree | undefined>
+}
 
-  const build = (node: ParsedNode | null): YamlTree => {
-    if (node === null) return { value: null, node, size: 1, depth: 0 }
-    if (isAlias(node)) {
-      if (!anchors.has(node.source))
-        throw malformed(node, 'No anchor has that name; quote text that starts with *')
-      const target = anchors.get(node.source)
-      budget.expansion -= target?.size ?? 0
-      if (target === undefined || budget.expansion < 0) throw refuse('anchors', node.range[0])
-      return target
-    }
-    const { anchor } = node
-    if (anchor !== undefined) {
-      if (/[^\w-]/.test(anchor)) throw malformed(node, 'Quote text that starts with &')
-      anchors.set(anchor, undefined)
-    }
-    const tree = isMap(node) ? buildMap(node) : isSeq(node) ? buildList(node) : buildScalar(node)
-    if (tree.depth >= MAX_YAML_DEPTH) throw refuse('nested', node.range[0])
-    if (anchor !== undefined && anchors.get(anchor) === undefined) anchors.set(anchor, tree)
-    return tree
+function build(builder: Builder, node: ParsedNode | null): YamlTree {
+  if (node === null) return { value: null, node, size: 1, depth: 0 }
+  if (isAlias(node)) return resolveAlias(builder, node)
+
+  const { anchors, refuse } = builder
+  const { anchor } = node
+  if (anchor !== undefined) {
+    if (/[^\w-]/.test(anchor)) throw malformed(builder, node, 'Quote text that starts with &')
+    anchors.set(anchor, undefined)
   }
 
-  const buildScalar = (node: Scalar.Parsed): YamlTree => {
-    const value = resolveScalar(node, document)
-    if (value === undefined) throw malformed(node, 'The value does not fit its tag')
-    if (typeof value === 'number' && !Number.isFinite(value))
-      throw malformed(node, 'Kubernetes takes neither infinity nor NaN; quote the value')
-    return { value, node, size: 1 + String(value).length, depth: 0 }
-  }
+  let tree: YamlTree
+  if (isMap(node)) tree = buildMap(builder, node)
+  else if (isSeq(node)) tree = buildList(builder, node)
+  else tree = buildScalar(builder, node)
+  if (tree.depth >= MAX_YAML_DEPTH) throw refuse('nested', node.range[0])
 
-  const buildList = (node: ParsedNode & { items: unknown[] }): YamlTree => {
-    const items = (node.items as ParsedNode[]).map(build)
-    return { value: items.map(({ value }) => value), node, items, ...measure(items) }
-  }
+  // A nested anchor of the same name comes later in the text, so it wins.
+  if (anchor !== undefined && anchors.get(anchor) === undefined) anchors.set(anchor, tree)
+  return tree
+}
 
-  const buildMap = (node: YAMLMap.Parsed): YamlTree => {
-    const entries = new Map<string, YamlEntry>()
-    const own = new Set<string>()
-    const put = (name: string, entry: YamlEntry): void => {
-      if (typeof (entries.get(name) ?? entry).key.value !== typeof entry.key.value)
-        throw malformed(entry.key.node, 'The key is there twice, once as text and once not')
-      entries.set(name, entry)
+function resolveAlias(builder: Builder, node: Alias.Parsed): YamlTree {
+  const { anchors, budget, refuse } = builder
+  if (!anchors.has(node.source))
+    throw malformed(builder, node, 'No anchor has that name; quote text that starts with *')
+
+  const target = anchors.get(node.source)
+  const isCircular = target === undefined
+  budget.expansion -= target?.size ?? 0
+  if (isCircular || budget.expansion < 0) throw refuse('anchors', node.range[0])
+  return target
+}
+
+function buildScalar(builder: Builder, node: Scalar.Parsed): YamlTree {
+  const value = resolveScalar(node, builder.document)
+  if (value === undefined) throw malformed(builder, node, 'The value does not fit its tag')
+  if (typeof value === 'number' && !Number.isFinite(value))
+    throw malformed(builder, node, 'Kubernetes takes neither infinity nor NaN; quote the value')
+  return { value, node, size: 1 + String(value).length, depth: 0 }
+}
+
+function buildList(builder: Builder, node: ParsedNode & { items: unknown[] }): YamlTree {
+  const items = (node.items as ParsedNode[]).map((item) => build(builder, item))
+  return { value: items.map(({ value }) => value), node, items, ...measure(items) }
+}
+
+function buildMap(builder: Builder, node: YAMLMap.Parsed): YamlTree {
+  const entries = new Map<string, YamlEntry>()
+  // Without the merged names: to replace one of those is no override.
+  const writtenNames = new Set<string>()
+
+  for (const pair of node.items) {
+    const key = build(builder, pair.key)
+    const tree = build(builder, pair.value)
+
+    const isMerge =
+      isScalar(pair.key) && pair.key.type === 'PLAIN' && key.value === '<<' && !pair.key.tag
+    if (isMerge) {
+      const sources = isSeq(pair.value) ? (tree.items ?? []) : [tree]
+      mergeMaps(builder, entries, sources, pair.key)
+      continue
     }
-    for (const pair of node.items) {
-      const [key, tree] = [build(pair.key), build(pair.value)]
-      if (isScalar(pair.key) && pair.key.type === 'PLAIN' && key.value === '<<' && !pair.key.tag) {
-        const sources = isSeq(pair.value) ? (tree.items ?? []) : [tree]
-        for (const { entries: merged } of sources.toReversed()) {
-          if (merged === undefined) throw malformed(pair.key, '<< takes a map or a list of maps')
-          for (const [name, entry] of merged) put(name, entry)
-        }
-        continue
-      }
-      if (!isScalar(key.node) || key.value === null)
-        throw malformed(pair.key ?? node, 'A key must be text; render {{ templates }} first')
-      if (typeof key.value === 'number' && key.value >= 2 ** 63)
-        throw malformed(pair.key, 'A key that is so large a number needs quotes')
-      const name =
-        typeof key.value === 'number' ? nameOfNumber(key.node.source, key.value) : String(key.value)
-      if (own.has(name) && !isDeepStrictEqual(entries.get(name)?.tree.value, tree.value))
-        onOverride(name, pair.key.range[0])
-      own.add(name)
-      put(name, { key, tree })
-    }
-    const value = Object.fromEntries([...entries].map(([name, { tree }]) => [name, tree.value]))
-    const parts = [...entries.values()].flatMap(({ key, tree }) => [key, tree])
-    return { value, node, entries, ...measure(parts) }
+
+    const name = nameOfKey(builder, key, pair.key ?? node)
+    const isOverride =
+      writtenNames.has(name) && !isDeepStrictEqual(entries.get(name)?.tree.value, tree.value)
+    if (isOverride) builder.onOverride(name, pair.key.range[0])
+    writtenNames.add(name)
+    putEntry(builder, entries, name, { key, tree })
   }
 
-  return build(root)
+  const value = Object.fromEntries([...entries].map(([name, { tree }]) => [name, tree.value]))
+  const parts = [...entries.values()].flatMap(({ key, tree }) => [key, tree])
+  return { value, node, entries, ...measure(parts) }
+}
+
+/** The first of the sources wins, so it is merged last. */
+function mergeMaps(
+  builder: Builder,
+  entries: Map<string, YamlEntry>,
+  sources: readonly YamlTree[],
+  mergeKey: ParsedNode,
+): void {
+  for (const source of sources.toReversed()) {
+    if (source.entries === undefined)
+      throw malformed(builder, mergeKey, '<< takes a map or a list of maps')
+    for (const [name, entry] of source.entries) putEntry(builder, entries, name, entry)
+  }
+}
+
+/** @param place - Where an error points. */
+function nameOfKey(builder: Builder, { node, value }: YamlTree, place: ParsedNode): string {
+  if (!isScalar(node) || value === null)
+    throw malformed(builder, place, 'A key must be text; render {{ templates }} first')
+  if (typeof value !== 'number') return String(value)
+
+  if (value >= 2 ** 63)
+    throw malformed(builder, place, 'A key that is so large a number needs quotes')
+  return nameOfNumber(node.source, value)
+}
+
+function putEntry(
+  builder: Builder,
+  entries: Map<string, YamlEntry>,
+  name: string,
+  entry: YamlEntry,
+): void {
+  const earlier = entries.get(name)
+  if (earlier !== undefined && typeof earlier.key.value !== typeof entry.key.value)
+    throw malformed(builder, entry.key.node, 'The key is there twice, once as text and once not')
+  entries.set(name, entry)
+}
+
+function malformed({ refuse }: Builder, node: ParsedNode | null, cause: string): Error {
+  return refuse('malformed', node?.range[0] ?? 0, cause)
 }
 
 /** @returns `undefined` if the text contradicts its tag. */
