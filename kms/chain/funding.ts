@@ -53,4 +53,10 @@ export const isBalanceLow = ({ balance, year }: Funding): boolean => balance < y
 export const describeFunding = ({ balance, year }: Funding): string =>
   `has ${ether(balance)}; a year of epochs costs it ${ether(year)} now`
 
+/** An amount to send: rounded up to two digits, and without an exponent. */
+export function formatNeededEther(wei: bigint): string {
+  const unit = 10n ** BigInt(Math.max(0, String(wei).length - 2))
+  return formatEther(((wei + unit - 1n) / unit) * unit)
+}
+
 export const ether = (amount: number): string => `${amount.toPrecision(3)} ETH`

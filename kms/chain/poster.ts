@@ -27,7 +27,7 @@ import { describeRevert } from '../../sdk/chain/revert.ts'
 import type { Address, Hash32 } from '../../sdk/chain/types.ts'
 import { EigenxError } from '../../sdk/errors.ts'
 import { exponentialDelayMs } from '../../sdk/http/backoff.ts'
-import type { Wallet } from './funding.ts'
+import { formatNeededEther, type Wallet } from './funding.ts'
 import { isDecided, type Responses, requestAll, type WaitRule } from './request-all.ts'
 
 export type PosterConfig = {
@@ -67,7 +67,7 @@ export type Poster = {
    * The account's balance and the current gas price, in wei.
    * @throws EigenxError CHAIN_UNAVAILABLE.
    */
-  readWallet(): Promise<Wallet>
+  readWallet(): Promise<Wallet & { maxFeePerGas: bigint }>
   /** Wei. */
   readBalance(): Promise<bigint>
   /** Aborts pending sends. */
@@ -165,6 +165,7 @@ export function createPoster(config: PosterConfig): Poster {
       return {
         balance,
         feePerGas: (fees.maxFeePerGas + fees.maxPriorityFeePerGas) / 2n,
+        maxFeePerGas: fees.maxFeePerGas,
         gasPerByte,
       }
     },
@@ -241,8 +242,11 @@ async function sendOne(
     if (outcome === 'accepted') accepted = fees
     isOccupied ||= outcome === 'underpriced'
     const isRefused = outcome === 'refused' || outcome === 'no-funds'
-    if (isRefused && accepted === undefined)
-      throw failed(what, outcome === 'refused' ? notAccepted(responses) : cannotPay(context))
+    if (isRefused && accepted === undefined) {
+      if (outcome === 'refused') throw failed(what, notAccepted(responses))
+      const needed = formatNeededEther(gas * fees.maxFeePerGas + (transaction.value ?? 0n))
+      throw failed(what, `${cannotPay(context)}: it needs a balance of ${needed} ETH`)
+    }
     const isPending = accepted !== undefined && outcome !== 'underpriced'
     const waitMs = isPending ? context.replaceAfterMs : context.pollMs
     // Whatever the providers returned, an earlier transaction may have been mined meanwhile.
@@ -265,6 +269,10 @@ async function sendOne(
   }
   throw failed(what, signal.aborted ? 'it was aborted' : 'it was not mined in time')
 }
+
+/** The wei that a node requires before it accepts such a transaction of ours, which then costs less. */
+export const requiredBalance = (gasEstimate: bigint, maxFeePerGas: bigint): bigint =>
+  smaller(withMargin(gasEstimate, undefined) * maxFeePerGas, MAX_COST)
 
 /** Adds a fifth, but never beyond a cap that the estimate itself fits. */
 function withMargin(estimate: bigint, blockGas: bigint | undefined): bigint {

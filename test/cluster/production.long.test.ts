@@ -242,7 +242,7 @@ describe.runIf(runsCluster)('the production guide', { timeout: TIMEOUT_MS }, () 
   })
 
   const found = (text: string) =>
-    `${text.replace('kms-{n}.example.com', `${NODE_ADDRESS}:844{n}`).replace('0.05', '1')} ${QUICK_EPOCHS} --set routes.app_sign=true`
+    `${text.replace('kms-{n}.example.com', `${NODE_ADDRESS}:844{n}`).replace('--fund 0.2', '--fund 1')} ${QUICK_EPOCHS} --set routes.app_sign=true`
   const withImages = (text: string) =>
     text.replace('$IMAGE', () => `$IMAGE --set offsite.image=${bucket.image} ${CA_FLAGS}`)
   /** Any change of a pod makes the kubelet update its volumes at once. kubectl fails if a pod ends meanwhile. */
@@ -359,7 +359,8 @@ describe.runIf(runsCluster)('the production guide', { timeout: TIMEOUT_MS }, () 
     const onPage = (text: string) =>
       follow(
         text,
-        (commands) => `OLD=${stolen}\n${commands.replace('0.05', '1').replace('7200', '240')}`,
+        (commands) =>
+          `OLD=${stolen}\n${commands.replace('--fund 0.2', '--fund 1').replace('7200', '240')}`,
         REPLACE,
       )
     const expectSameMnemonic = async () => expect((await runPod()).mnemonic).toBe(before.mnemonic)

@@ -18,14 +18,16 @@ const PACED = { callsPerDay: 15_000, pollMs: 6000 }
  * creation that adds as much state as admitting, funding and registering one operator: an account and
  * twelve storage slots. Each part of its code is PUSH1 1, PUSH1 slot, SSTORE.
  */
-const SEAT_PROBE: Hex = `0x${[...'0123456789ab'].map((slot) => `6001600${slot}55`).join('')}`
+export const SEAT_PROBE: Hex = `0x${[...'0123456789ab'].map((slot) => `6001600${slot}55`).join('')}`
 /** What an operator's four transactions take beyond that probe. */
-const SEAT_OVERHEAD_GAS = 100_000n
+export const SEAT_OVERHEAD_GAS = 100_000n
 
 type Prices = Omit<Wallet, 'balance'>
 
 /** @returns `undefined` if the providers name no gas price. */
-export function readPrices({ chain }: KmsConfig): Promise<Prices | undefined> {
+export function readPrices({
+  chain,
+}: KmsConfig): Promise<(Prices & { maxFeePerGas: bigint }) | undefined> {
   const poster = createPoster({ ...chain, account: privateKeyToAccount(generatePrivateKey()) })
   return poster.readWallet().catch(refusalAsNothing()).finally(poster.close)
 }
@@ -94,7 +96,7 @@ function describeGas(wallet: Wallet, epoch: KmsConfig['epoch'], members: number)
   return `${cost}; --fund lasts ${months > 120 ? 'over ten years' : `about ${rounded(months)} months`}`
 }
 
-const atCurrentFee = ({ feePerGas }: Prices): string =>
+export const atCurrentFee = ({ feePerGas }: Prices): string =>
   `at today's ${rounded(Number(formatGwei(feePerGas)))} gwei`
 
 const rounded = (value: number): string =>

@@ -353,7 +353,7 @@ describe('a transaction that cannot succeed', () => {
     const { port } = openPort({}, `0x${'42'.repeat(32)}`)
     await expect(port.post(entryOf(1))).rejects.toMatchObject({
       code: 'CHAIN_WRITE_FAILED',
-      message: expect.stringMatching(/cannot pay/),
+      message: expect.stringMatching(/cannot pay for it: it needs a balance of 0\.\d+ ETH/),
     })
     expect(await epochsOf(port)).toEqual([])
   })

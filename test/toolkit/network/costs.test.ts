@@ -15,8 +15,8 @@ const costsOn = (chainId: number, fund?: bigint) =>
 
 it('a team’s year on Ethereum costs what the production guide says', () => {
   const guide = readFileSync(new URL('../../../docs/how-to/production.md', import.meta.url), 'utf8')
-  const costs = costsOn(1, 5n * 10n ** 16n)
-  expect(costs).toContain("0.278 ETH at today's 5 gwei; --fund lasts about 8.6 months")
+  const costs = costsOn(1, 2n * 10n ** 17n)
+  expect(costs).toContain("0.278 ETH at today's 5 gwei; --fund lasts about 35 months")
   for (const figure of ['22 million calls', '60,000 calls a day', 'paid plans'])
     for (const text of [costs, guide]) expect(text).toContain(figure)
 })

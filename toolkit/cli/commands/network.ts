@@ -106,7 +106,7 @@ export function addNetworkCommands(program: Command, { io, exit }: Context): voi
       help(
         'Checks the chain and the RPC providers, and prints what founding and a year cost. Then deploys an operator registry, and the EpochLog and app registry if the chain lacks them. The same options always give the same addresses, so the command can be repeated after an interruption. The contracts are unaudited and cannot be upgraded.',
         '$ eigenx-tee network create --rpc-url https://… --key-file ~/.config/eigenx-tee/owner.key --measurements guest.txt',
-        "$ eigenx-tee network create --key-file ~/.config/eigenx-tee/owner.key --measurements guest/measurements.toml --team 'https://kms-{n}.example.com' --fund 0.05 --account-key ~/.config/eigenx-tee/accounts/kms-{n}.key",
+        "$ eigenx-tee network create --key-file ~/.config/eigenx-tee/owner.key --measurements guest/measurements.toml --team 'https://kms-{n}.example.com' --fund 0.2 --account-key ~/.config/eigenx-tee/accounts/kms-{n}.key",
       ),
     )
     .action(async (options) => (await handlers()).create(io, options))
@@ -122,7 +122,7 @@ export function addNetworkCommands(program: Command, { io, exit }: Context): voi
     .addHelpText(
       'after',
       help(
-        '$ eigenx-tee network allow 0x… 0x… --fund 0.05 --key-file ~/.config/eigenx-tee/owner.key',
+        '$ eigenx-tee network allow 0x… 0x… --fund 0.1 --key-file ~/.config/eigenx-tee/owner.key',
       ),
     )
     .action(async (operators, options) =>
@@ -161,7 +161,7 @@ export function addNetworkCommands(program: Command, { io, exit }: Context): voi
       'after',
       help(
         'Changes the registry, the member list of the network file, and team/values.yaml. The ETH of a team’s old operator goes to the owner. The old share stays valid until the reshare: see docs/how-to/replace-an-operator.md. The command can be repeated after an interruption.',
-        '$ eigenx-tee network replace 0x… --fund 0.05 --account-key ~/.config/eigenx-tee/accounts/kms-{n}.key --key-file ~/.config/eigenx-tee/owner.key',
+        '$ eigenx-tee network replace 0x… --fund 0.2 --account-key ~/.config/eigenx-tee/accounts/kms-{n}.key --key-file ~/.config/eigenx-tee/owner.key',
       ),
     )
     .action(async (operator, options) => (await handlers()).replace(io, operator, options))
@@ -330,6 +330,6 @@ export function addNetworkCommands(program: Command, { io, exit }: Context): voi
 
 function parseEther(text: string): bigint {
   const [, whole, fraction = ''] = /^(\d{1,3})(?:\.(\d{1,18}))?$/.exec(text) ?? []
-  if (whole === undefined) throw new UsageError('--fund: expected ETH below 1000, such as 0.05')
+  if (whole === undefined) throw new UsageError('--fund: expected ETH below 1000, such as 0.2')
   return BigInt(whole + fraction.padEnd(18, '0'))
 }
