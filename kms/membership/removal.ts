@@ -9,7 +9,12 @@
 import { lowerHex } from '../../sdk/bytes.ts'
 import type { Address } from '../../sdk/chain/types.ts'
 import { thresholdOf } from '../../sdk/crypto/bls.ts'
-import { type EigenxError, refusalAsNothing, requestInvalid } from '../../sdk/errors.ts'
+import {
+  type EigenxError,
+  isEigenxError,
+  refusalAsNothing,
+  requestInvalid,
+} from '../../sdk/errors.ts'
 import { ADMISSION, admit } from '../../sdk/protocol/admission.ts'
 import type { MembershipDeps, OperatorReport } from './deps.ts'
 import { type KeyHolders, keyName, mayHold, surveyHolders } from './holders.ts'
@@ -21,6 +26,8 @@ type Change = {
   removed: readonly Address[]
   staying: readonly Address[]
 }
+
+type Survey = { change: Change; keys: readonly KeyHolders[]; isUnreachable: boolean }
 
 const REPLACE_FIRST =
   'Bring unreachable operators back, or let a replacement join and wait until `eigenx-tee kms doctor` passes there.'
@@ -38,16 +45,58 @@ export async function checkRemoval(
 ): Promise<void> {
   const removed = operators.filter((operator) => registered.includes(operator))
   if (removed.length === 0) return
+  checkChange(await surveyChange(deps, registered, removed, joining))
+}
+
+/**
+ * Makes the checks of {@link checkRemoval} for an operator that has deregistered already. The harm
+ * is done by then, and a replacement may be part of the repair, so the result is only a warning.
+ */
+export async function warnOfDeregistered(
+  deps: MembershipDeps,
+  registered: readonly Address[],
+  operator: Address,
+  successor: Address,
+): Promise<string | undefined> {
+  let survey: Survey | undefined
+  try {
+    survey = await surveyChange(deps, registered, [operator], [successor])
+    checkChange(survey)
+    return undefined
+  } catch (error) {
+    if (!isEigenxError(error)) throw error
+    const warning = `${operator} has deregistered, and this replacement may not restore the set. ${error.shortMessage}`
+    const hasNoShare = survey?.keys.length && !survey.keys.some((key) => mayHold(key, operator))
+    if (hasNoShare) return warning
+    return `${warning} The old operator's return may be the only remedy, and this command revokes its permission to register. Keep its keys and its store. Unless they were stolen, run "eigenx-tee network allow ${operator}", and let that operator register again.`
+  }
+}
+
+async function surveyChange(
+  deps: MembershipDeps,
+  registered: readonly Address[],
+  removed: readonly Address[],
+  joining: readonly Address[],
+): Promise<Survey> {
   const staying = [...new Set([...registered, ...joining])].filter(
     (operator) => !removed.includes(operator),
   )
   const set = await deps.membership.current().catch(refusalAsNothing('OPERATOR_SET_INVALID'))
   const { keys = [], responding = 0 } = set ? await surveyHolders(deps, set) : {}
+
+  const operators = set?.operators ?? []
+  const final = operators.map(({ address }) => lowerHex(address))
+  const isUnreachable = responding === 0 && operators.some(({ socket }) => socket !== '')
+  return { change: { final, registered, removed, staying }, keys, isUnreachable }
+}
+
+function checkChange({ change, keys, isUnreachable }: Survey): void {
+  const { registered, removed, staying } = change
   const { leastMembers } = ADMISSION
-  if (keys.length === 0 && registered.length < leastMembers) return
-  const final = set?.operators.map(({ address }) => lowerHex(address)) ?? []
-  const change = { final, registered, removed, staying }
-  if (responding === 0 && set?.operators.some(({ socket }) => socket !== ''))
+  const wasTooSmallForKey = new Set([...registered, ...removed]).size < leastMembers
+  if (keys.length === 0 && wasTooSmallForKey) return
+
+  if (isUnreachable)
     throw refuse(
       'No operator responds, so the key shares cannot be counted.',
       'Check that their registered URLs are reachable from this machine.',
@@ -122,7 +171,7 @@ function among(operators: readonly Address[], registry: readonly Address[]): num
 }
 
 /** The removed operators keep valid shares until a reshare, so one must be possible. */
-function checkNextReshare(key: KeyHolders, { removed, staying }: Change): void {
+function checkNextReshare(key: KeyHolders, { registered, removed, staying }: Change): void {
   const report = typicalReport(key, removed)
   const { leastMembers } = key.output.admission
   const members = nextMembers(key, report, staying)
@@ -133,7 +182,11 @@ function checkNextReshare(key: KeyHolders, { removed, staying }: Change): void {
     )
   const { holders, threshold } = key.latest
   const dealers = holders.filter((holder) => !key.reports.get(holder)?.protocol?.barred)
-  if (among(dealers, removed) > 0 && among(dealers, staying) < threshold)
+  // A deregistered operator is not queried, so it reports no share.
+  const losesDealer = removed.some((operator) =>
+    registered.includes(operator) ? dealers.includes(operator) : mayHold(key, operator),
+  )
+  if (losesDealer && among(dealers, staying) < threshold)
     throw refuse(
       `The next reshare of ${keyName(key.domain)} needs ${threshold} dealers, and ${among(dealers, staying)} of the remaining operators may deal. The others that hold a share are barred after an invalid dealing.`,
       'Wait until `eigenx-tee kms status` no longer shows them as barred, which takes at most a day.',

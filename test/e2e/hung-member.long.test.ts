@@ -74,4 +74,10 @@ it('a member that hangs is replaced, while new pods keep getting their mnemonic'
   // A pod now needs the successor's share.
   await fellow.stop()
   expect(await mnemonicOfNewPod()).toBe(mnemonic)
+
+  // With the fellow stopped, only the successor's return would restore a threshold of shares.
+  await run(process.execPath, [...kms('deregister'), '--force'], folder)
+  const late = await owner.run(`network replace ${address} --with 0x${'12'.repeat(20)}`)
+  expect(late.code, late.said).toBe(0)
+  expect(late.said.replace(/\s+/g, ' ')).toContain(`network allow ${address.toLowerCase()}`)
 }, 600_000)

@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest'
 import type { MembershipDeps, OperatorReport } from '../../../kms/membership/deps.ts'
 import { warnOfNewSeats } from '../../../kms/membership/new-seats.ts'
-import { checkRemoval } from '../../../kms/membership/removal.ts'
+import { checkRemoval, warnOfDeregistered } from '../../../kms/membership/removal.ts'
 import type { Address } from '../../../sdk/chain/types.ts'
 import { thresholdOf } from '../../../sdk/crypto/bls.ts'
 import { EigenxError } from '../../../sdk/errors.ts'
@@ -177,6 +177,39 @@ it.each<[string, string, Network, string]>([
 ])('a removal is refused if %s', (_, letters, network, message) =>
   expect(remove(letters, network)).rejects.toThrow(message),
 )
+
+const [OLD, SUCCESSOR] = addresses('az') as [Address, Address]
+const replaceDeregistered = (network: Network) =>
+  warnOfDeregistered(depsOf(network), addresses(network.registered), OLD, SUCCESSOR)
+
+it.each<[string, Network]>([
+  ['one of four', { members: FOUR, registered: 'bcd' }],
+  ['one of five', { members: FIVE, registered: 'bcde' }],
+  ['its successor has just registered', { members: FOUR, registered: 'bcdz', final: FOUR }],
+  ['the reshare is over', { members: 'bcdz', registered: 'bcdz', newcomers: 'z', removable: 0 }],
+])('a deregistered operator is replaced without a warning: %s', (_, network) =>
+  expect(replaceDeregistered(network)).resolves.toBeUndefined(),
+)
+
+it.each<[string, Network, string]>([
+  ['the second of four in a week', { members: FOUR, registered: 'bcd', newcomers: 'd' }, 'have 3'],
+  ['two of five', { members: FIVE, registered: 'cde' }, '3 of them report a share'],
+  ['two of five, not final', { members: FIVE, registered: 'cde', final: FIVE }, '3 of them'],
+  ['over the removal limit', { members: SIX, registered: 'bcdef', removable: 0 }, LIMIT],
+  ['a needed dealer', { members: FIVE, registered: 'bcde', barred: 'e' }, 'needs 4 dealers'],
+  ['nobody responds', { members: FOUR, registered: 'bcd', down: FOUR }, 'No operator responds'],
+])('the warning advises a deregistered operator’s return: %s', async (_, network, reason) => {
+  const warning = await replaceDeregistered(network)
+  expect(warning).toContain(reason)
+  expect(warning).toContain(`network allow ${OLD}`)
+  expect(warning).not.toContain('--force')
+})
+
+it('the warning does not advise the return of an operator without a share', async () => {
+  const warning = await replaceDeregistered({ members: 'bcde', registered: 'de' })
+  expect(warning).toContain('3 operators would remain')
+  expect(warning).not.toContain('network allow')
+})
 
 it.each([
   [7, 0, /^$/],
