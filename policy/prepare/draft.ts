@@ -21,6 +21,7 @@ import type { PrepareInput, ToolkitInput } from './input.ts'
 import { MAX_HELPER_CONFIG } from './limits.ts'
 import { formatGuardTable } from './marker.ts'
 import { markPlaceholders } from './persistent-volume.ts'
+import { planVolumes } from './plan-volumes.ts'
 import type { Manifest, ManifestEdit } from './pod.ts'
 import { allContainers, mapContainers, type Pod } from './pod-spec.ts'
 import { planPorts } from './ports.ts'
@@ -28,7 +29,7 @@ import { type Refuse, WHOLE_FILE } from './refusals.ts'
 import { isSealed } from './resources.ts'
 import { type RewrittenPod, rewritePod } from './rewrite-pod.ts'
 import { describeVolume } from './volume-table.ts'
-import { type PolicyMount, planVolumes } from './volumes.ts'
+import type { PolicyMount } from './volumes.ts'
 
 /** The parts of a release; invalid if anything was refused. */
 export type Draft = {
