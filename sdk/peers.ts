@@ -88,57 +88,81 @@ export async function createPeers(
   client: Pick<Client, 'getKey' | 'proveKey'>,
   expected: PeersOptions = {},
 ): Promise<Peers> {
+  const { options, origin } = await deriveCertificate(client)
+  const accepted = withDefaults(expected, origin)
+  await requireEnforcedChecks(options)
+
+  // A proof costs a pairing, and apps call this for every request.
+  const identified = new WeakMap<Socket, string>()
+  const verifyPeer: Peers['verifyPeer'] = (socket) => {
+    const peer = identified.get(socket) ?? identify(socket, accepted)
+    identified.set(socket, peer)
+    return peer
+  }
+
+  return {
+    options,
+    verifyPeer,
+    agent: createVerifyingAgent(options, verifyPeer),
+    agentFor: createAgentFor(options, accepted.appIds, verifyPeer),
+    createServer: (listener) => createVerifyingServer(options, verifyPeer, listener),
+  }
+}
+
+async function deriveCertificate(
+  client: Pick<Client, 'getKey' | 'proveKey'>,
+): Promise<{ options: Peers['options']; origin: KeyOrigin }> {
   const { path, algorithm } = PEER_KEY
   const [key, proof] = await Promise.all([
     client.getKey(path, { algorithm }),
     client.proveKey(path, { algorithm }),
   ])
-  const { appId } = proof.origin
+
   const jwk = { kty: 'OKP', crv: 'Ed25519', x: toBase64Url(proof.key) }
   const privateKey = createPrivateKey({
     format: 'jwk',
     key: { ...jwk, d: toBase64Url(key.privateKey) },
   })
   key.wipe()
-  const value = `eigenx-tee:${appId}:${bytesToHex(proof.signature)}`
+
+  const uri = `eigenx-tee:${proof.origin.appId}:${bytesToHex(proof.signature)}`
   const options: Peers['options'] = {
     key: secretPem(privateKey),
-    cert: await selfSign(privateKey, { type: 'url', value }),
+    cert: await selfSign(privateKey, { type: 'url', value: uri }),
     requestCert: true,
     rejectUnauthorized: false,
   }
-  const wanted = withDefaults(expected, proof.origin)
+  return { options, origin: proof.origin }
+}
+
+/** The pod connects to itself, to see whether this runtime enforces the checks of a peer. */
+async function requireEnforcedChecks(options: Peers['options']): Promise<void> {
   const { raw } = new X509Certificate(options.cert)
   const verifyOwn = (socket: Socket): void => {
     if (!certificateOf(socket)?.raw.equals(raw)) throw mismatch('', 'the peer is not this pod')
   }
   if (!(await enforcesPeerChecks(options, verifyOwn))) throw unsupportedRuntime()
-  // A proof costs a pairing, and apps call this for every request.
-  const identified = new WeakMap<Socket, string>()
-  const verifyPeer: Peers['verifyPeer'] = (socket) => {
-    const peer = identified.get(socket) ?? identify(socket, wanted)
-    identified.set(socket, peer)
-    return peer
-  }
+}
+
+function createAgentFor(
+  options: Peers['options'],
+  appIds: readonly string[],
+  verifyPeer: Peers['verifyPeer'],
+): Peers['agentFor'] {
   const agents = new Map<string, Agent>()
-  return {
-    options,
-    verifyPeer,
-    agent: createVerifyingAgent(options, verifyPeer),
-    agentFor: (target) => {
-      if (!wanted.appIds.includes(target))
-        throw configInvalid('appIds', 'agentFor needs an app id exactly as `appIds` lists it')
-      // Each has its own pool: a kept-alive connection belongs to one app.
-      const agent =
-        agents.get(target) ??
-        createVerifyingAgent(options, (socket) => {
-          const peer = verifyPeer(socket)
-          if (peer !== target) throw mismatch(peer, `the peer is not a pod of app ${target}`)
-        })
-      agents.set(target, agent)
-      return agent
-    },
-    createServer: (listener) => createVerifyingServer(options, verifyPeer, listener),
+  return (target) => {
+    if (!appIds.includes(target))
+      throw configInvalid('appIds', 'agentFor needs an app id exactly as `appIds` lists it')
+
+    // Each has its own pool: a kept-alive connection belongs to one app.
+    const agent =
+      agents.get(target) ??
+      createVerifyingAgent(options, (socket) => {
+        const peer = verifyPeer(socket)
+        if (peer !== target) throw mismatch(peer, `the peer is not a pod of app ${target}`)
+      })
+    agents.set(target, agent)
+    return agent
   }
 }
 

@@ -41,6 +41,7 @@ export type QuorumQuery<T> = {
 }
 
 type Vote<T> = { agreed: QuorumResult<T>; providers: number[] }
+type Tally<T> = { votes: Map<string, Vote<T>>; faults: Fault[]; winner: Vote<T> | undefined }
 
 const ABSENT = 'absent'
 const PRUNED_HINT = 'Use RPC providers that keep old events.'
@@ -50,42 +51,65 @@ const PRUNED_HINT = 'Use RPC providers that keep old events.'
  * `onAlarm`.
  */
 export function awaitQuorum<T>(query: QuorumQuery<T>): Promise<QuorumResult<T>> {
-  const { responses, quorum, what, onAlarm } = query
-  const votes = new Map<string, Vote<T>>()
-  const faults: Fault[] = []
-  let winner: Vote<T> | undefined
+  const { responses, quorum, what } = query
+  const tally: Tally<T> = { votes: new Map(), faults: [], winner: undefined }
   let pending = responses.length
 
   return new Promise((resolve, reject) => {
     const countVote = (response: RpcResult<T | undefined>, provider: number) => {
       pending--
-      if (response.kind === 'fault') {
-        faults.push(response.fault)
-        if (response.fault.startsWith('serves chain'))
-          onAlarm({ provider, what, kind: 'wrong-chain' })
-      } else {
-        const [key, result] = readVote(response, query.canonical)
-        const vote = votes.get(key) ?? { agreed: result, providers: [] }
-        vote.providers.push(provider)
-        votes.set(key, vote)
-        if (winner !== undefined && contradicts(query, vote, winner))
-          onAlarm({ provider, what, kind: 'disagrees' })
-        if (winner === undefined && vote.providers.length >= quorum) {
-          winner = vote
-          for (const other of votes.values())
-            if (contradicts(query, other, vote))
-              for (const outvoted of other.providers)
-                onAlarm({ provider: outvoted, what, kind: 'disagrees' })
-          resolve(result)
-        }
+      if (response.kind === 'fault') recordFault(query, tally, response.fault, provider)
+      else {
+        const agreed = recordVote(query, tally, response, provider)
+        if (agreed !== undefined) resolve(agreed)
       }
-      if (pending === 0 && winner === undefined) reject(noQuorum(query, votes, faults))
+
+      const isQuorumMissed = pending === 0 && tally.winner === undefined
+      if (isQuorumMissed) reject(noQuorum(query, tally.votes, tally.faults))
     }
+
     responses.forEach((response, provider) => {
       response.then((settled) => countVote(settled, provider)).catch(reject)
     })
     if (responses.length === 0) reject(unavailable(what, quorum, 0, []))
   })
+}
+
+function recordFault<T>(
+  { what, onAlarm }: QuorumQuery<T>,
+  tally: Tally<T>,
+  fault: Fault,
+  provider: number,
+): void {
+  tally.faults.push(fault)
+  if (fault.startsWith('serves chain')) onAlarm({ provider, what, kind: 'wrong-chain' })
+}
+
+/** @returns The result, if this response completes the quorum. */
+function recordVote<T>(
+  query: QuorumQuery<T>,
+  tally: Tally<T>,
+  response: Exclude<RpcResult<T | undefined>, { kind: 'fault' }>,
+  provider: number,
+): QuorumResult<T> | undefined {
+  const { quorum, what, onAlarm } = query
+  const [key, result] = readVote(response, query.canonical)
+  const vote = tally.votes.get(key) ?? { agreed: result, providers: [] }
+  vote.providers.push(provider)
+  tally.votes.set(key, vote)
+
+  if (tally.winner !== undefined) {
+    if (contradicts(query, vote, tally.winner)) onAlarm({ provider, what, kind: 'disagrees' })
+    return undefined
+  }
+  if (vote.providers.length < quorum) return undefined
+
+  tally.winner = vote
+  for (const other of tally.votes.values()) {
+    if (!contradicts(query, other, vote)) continue
+    for (const outvoted of other.providers) onAlarm({ provider: outvoted, what, kind: 'disagrees' })
+  }
+  return result
 }
 
 function readVote<T>(

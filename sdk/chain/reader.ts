@@ -15,21 +15,14 @@ import type { Hex } from '../bytes.ts'
 import { configInvalid } from '../errors.ts'
 import { CA_PIN_SYNTAX, caPinsOf, hasValidCaPins } from '../http/ca-pins.ts'
 import { LruMap } from '../lru.ts'
-import { blockRequest, chooseResponse, mayHaveExpired } from './expired-blocks.ts'
-import { agreeOnHead, collectHeads } from './head-quorum.ts'
+import { createBlockReader } from './block-reader.ts'
 import { differsByPruning } from './omitted-events.ts'
-import { createProvider, type Provider, type RequestQueue, type RpcResult } from './provider.ts'
+import { createProvider, type Provider, type RpcResult } from './provider.ts'
 import { createProviderHealth, type ProviderStatus } from './provider-health.ts'
+import { type ProviderPool, queryProvider } from './provider-pool.ts'
 import { awaitQuorum, type ProviderAlarm, type QuorumResult } from './quorum.ts'
 import type { Address, BlockRef, Hash32 } from './types.ts'
-import {
-  type ChainLog,
-  canonicalHeader,
-  canonicalLogs,
-  parseCallResult,
-  parseHeader,
-  parseLogs,
-} from './wire.ts'
+import { type ChainLog, canonicalLogs, parseCallResult, parseLogs } from './wire.ts'
 
 export type Finality = 'finalized' | 'safe' | 'latest'
 
@@ -93,15 +86,39 @@ export type ChainReader = {
 }
 
 const MAX_LOGS = 10_000
-/** Entries per cache. Calls with longer data or results are not cached. */
+/** Cached calls. Those with longer data or results are not cached. */
 const MAX_CACHED = 4096
 const MAX_CACHED_CHARS = 4096
 
 /** @throws EigenxError CONFIG_INVALID on impossible quorums and URLs. */
 export function createChainReader(config: ChainReaderConfig): ChainReader {
   checkConfig(config)
-  const { rpcUrls, chainId, quorum, finality = 'finalized', onAlarm = () => {} } = config
+  const { chainId, finality = 'finalized' } = config
   const closing = new AbortController()
+  const pool = createPool(config, closing.signal)
+  const blocks = createBlockReader(pool, finality)
+
+  return {
+    chainId,
+    finality,
+    pinnedBlock: () => blocks.head(finality),
+    latestBlock: () => blocks.head('latest'),
+    blockByNumber: blocks.byNumber,
+    blockByHash: blocks.byHash,
+    call: createCachedCall(pool),
+    peek: async (call) => {
+      // No alarm: honest providers differ while a block propagates.
+      const result = await agreeOnCall(pool, call, 'latest', () => undefined)
+      return result.kind === 'value' ? result.value : undefined
+    },
+    logs: (filter) => agreeOnLogs(pool, filter, blocks.pinnedNumber),
+    providers: pool.health.statuses,
+    close: () => closing.abort(),
+  }
+}
+
+function createPool(config: ChainReaderConfig, closing: AbortSignal): ProviderPool {
+  const { rpcUrls, chainId, quorum, onAlarm = () => {} } = config
   const providers = rpcUrls.map((url) =>
     createProvider({
       url,
@@ -111,163 +128,71 @@ export function createChainReader(config: ChainReaderConfig): ChainReader {
       maxConcurrent: 16,
     }),
   )
+
   const health = createProviderHealth(providers.length, () => performance.now())
   const recordAlarm = (alarm: ProviderAlarm): void => {
     if (alarm.kind === 'disagrees') health.recordContradiction(alarm.provider)
     onAlarm(alarm)
   }
-  const queryCall: QueryCall = async (query, alarm = recordAlarm) => {
-    const { canonical, what } = query
-    const responses = providers.map((provider) => queryProvider(provider, query, closing.signal))
-    const agreed = await awaitQuorum({
-      what,
-      quorum,
-      responses,
-      canonical,
-      onAlarm: alarm,
-    })
-    for (const [index, response] of responses.entries())
-      void response.then((settled) => health.recordCall(index, settled))
-    return agreed
-  }
-  const requestedTags = new Set<Finality>()
-  const heads = (tag: Finality) => {
-    const request = { method: 'eth_getBlockByNumber', params: [tag, false], parse: parseHeader }
-    const responses = providers.map(async (provider, index) => {
-      const response = await queryProvider(provider, { ...request, queue: 'head' }, closing.signal)
-      health.recordHead(index, tag, response)
-      return response
-    })
-    // The first request waits for every provider, so that a command can report their health.
-    const waitsForAll = !requestedTags.has(tag)
-    requestedTags.add(tag)
-    const isFailing = providers.map((_, index) => health.isFailing(index, tag))
-    return collectHeads(responses, { quorum, isFailing, waitsForAll })
-  }
-  let pinnedNumber = -1n
-  const fetchBlock = async (
-    name: bigint | Hash32,
-    isHead = false,
-  ): Promise<BlockRef | undefined> => {
-    const mustExist = typeof name === 'bigint' && name < pinnedNumber
-    const result = await awaitQuorum({
-      what: `block ${name}`,
-      quorum,
-      responses: providers.map(async (provider) => {
-        const block = await queryProvider(provider, blockRequest('Block', name), closing.signal)
-        // A provider that lacks a head only lags.
-        if (isHead || !mayHaveExpired(block)) return block
-        const header = await queryProvider(provider, blockRequest('Header', name), closing.signal)
-        return chooseResponse(block, header, mustExist)
-      }),
-      canonical: canonicalHeader,
-      onAlarm: recordAlarm,
-    })
-    return result.kind === 'value' ? result.value : undefined
-  }
-  const pendingHeads = new Map<Finality, Promise<BlockRef>>()
-  /** Concurrent callers share one request. */
-  const head = (tag: Finality): Promise<BlockRef> => {
-    const known = pendingHeads.get(tag)
-    if (known !== undefined) return known
-    const pending = heads(tag)
-      .then(async (responses) => {
-        const block = await agreeOnHead(tag, quorum, responses, (number) =>
-          fetchBlock(number, true),
-        )
-        // Some commands read only the latest block.
-        if (tag === finality || !requestedTags.has(finality)) pinnedNumber = block.number
-        if (tag === 'finalized' && block.number > finalNumber) finalNumber = block.number
-        return block
-      })
-      .finally(() => pendingHeads.delete(tag))
-    pendingHeads.set(tag, pending)
-    return pending
-  }
-  // Results for a block hash never change, and neither does the block at a finalized height.
-  const blockCache = new LruMap<Hash32 | bigint, BlockRef>(MAX_CACHED)
-  let finalNumber = -1n
-  const callCache = new LruMap<string, Hex>(MAX_CACHED)
-  const findBlock = async (name: bigint | Hash32, isImmutable: boolean) => {
-    const block = blockCache.get(name) ?? (await fetchBlock(name))
-    if (block !== undefined && isImmutable) blockCache.set(name, block)
-    return block
-  }
+  return { providers, quorum, health, recordAlarm, closing }
+}
 
-  return {
-    chainId,
-    finality,
-    pinnedBlock: () => head(finality),
-    latestBlock: () => head('latest'),
-    blockByNumber: (number) => findBlock(number, number <= finalNumber),
-    blockByHash: (hash) => findBlock(hash, true),
-    call: async ({ to, data, block, gas }) => {
-      const key = `${block.hash}:${to}:${data}`
-      const known = callCache.get(key)
-      if (known !== undefined) return { kind: 'value', value: known }
-      const result = await queryCall({
-        what: `a call to ${to}`,
-        method: 'eth_call',
-        params: [
-          { to, data, ...(gas === undefined ? {} : { gas: numberToHex(gas) }) },
-          { blockHash: block.hash, requireCanonical: true },
-        ],
-        parse: parseCallResult,
-        canonical: (result) => result,
-      })
-      if (result.kind === 'value' && Math.max(data.length, result.value.length) <= MAX_CACHED_CHARS)
-        callCache.set(key, result.value)
-      // `absent` cannot occur: queryProvider treats a null result of eth_call as malformed.
-      return result.kind === 'value' ? result : { kind: 'revert' }
-    },
-    peek: async (call) => {
-      const request = { method: 'eth_call', params: [call, 'latest'], parse: parseCallResult }
-      const query = { ...request, what: `a call to ${call.to}`, canonical: (hex: Hex) => hex }
-      // No alarm: honest providers differ while a block propagates.
-      const result = await queryCall(query, () => undefined)
-      return result.kind === 'value' ? result.value : undefined
-    },
-    logs: async (filter) => {
-      const result = await awaitQuorum<ChainLog[]>({
-        what: `events of ${filter.address}`,
-        quorum,
-        responses: providers.map((provider) => queryLogs(provider, filter, closing.signal)),
-        canonical: canonicalLogs,
-        differsByPruning: (own, others) => differsByPruning(own, others, pinnedNumber),
-        onAlarm: recordAlarm,
-      })
-      return result.kind === 'value' ? result.value : []
-    },
-    providers: health.statuses,
-    close: () => closing.abort(),
+/** The result of a call at a block hash never changes. */
+function createCachedCall(pool: ProviderPool): ChainReader['call'] {
+  const cache = new LruMap<string, Hex>(MAX_CACHED)
+
+  return async ({ to, data, block, gas }) => {
+    const key = `${block.hash}:${to}:${data}`
+    const known = cache.get(key)
+    if (known !== undefined) return { kind: 'value', value: known }
+
+    const call = { to, data, ...(gas === undefined ? {} : { gas: numberToHex(gas) }) }
+    const atBlock = { blockHash: block.hash, requireCanonical: true }
+    const result = await agreeOnCall(pool, call, atBlock, pool.recordAlarm)
+    // `absent` cannot occur: queryProvider treats a null result of eth_call as malformed.
+    if (result.kind !== 'value') return { kind: 'revert' }
+
+    const isCacheable = Math.max(data.length, result.value.length) <= MAX_CACHED_CHARS
+    if (isCacheable) cache.set(key, result.value)
+    return result
   }
 }
 
-type Request<T> = {
-  method: string
-  params: readonly unknown[]
-  parse: (value: unknown) => T | undefined
-  queue?: RequestQueue
+async function agreeOnCall(
+  { providers, quorum, health, closing }: ProviderPool,
+  call: { to: Address; data: Hex },
+  atBlock: 'latest' | { blockHash: Hash32 },
+  onAlarm: (alarm: ProviderAlarm) => void,
+): Promise<QuorumResult<Hex>> {
+  const request = { method: 'eth_call', params: [call, atBlock], parse: parseCallResult }
+  const responses = providers.map((provider) => queryProvider(provider, request, closing))
+  const agreed = await awaitQuorum<Hex>({
+    what: `a call to ${call.to}`,
+    quorum,
+    responses,
+    canonical: (hex) => hex,
+    onAlarm,
+  })
+
+  for (const [index, response] of responses.entries())
+    void response.then((settled) => health.recordCall(index, settled))
+  return agreed
 }
 
-type Query<T> = Request<T> & { what: string; canonical: (value: T) => string }
-
-type QueryCall = <T>(
-  query: Query<T>,
-  onAlarm?: (alarm: ProviderAlarm) => void,
-) => Promise<QuorumResult<T>>
-
-async function queryProvider<T>(
-  provider: Provider,
-  { method, params, parse, queue }: Request<T>,
-  closing: AbortSignal,
-): Promise<RpcResult<T | undefined>> {
-  const result = await provider.request(method, params, [closing], queue)
-  if (result.kind !== 'value') return result
-  if (result.value === null && /^eth_get(Block|Header)/.test(method))
-    return { kind: 'value', value: undefined }
-  const value = parse(result.value)
-  return value === undefined ? { kind: 'fault', fault: 'malformed' } : { kind: 'value', value }
+async function agreeOnLogs(
+  { providers, quorum, recordAlarm, closing }: ProviderPool,
+  filter: LogFilter,
+  pinnedNumber: () => bigint,
+): Promise<ChainLog[]> {
+  const result = await awaitQuorum<ChainLog[]>({
+    what: `events of ${filter.address}`,
+    quorum,
+    responses: providers.map((provider) => queryLogs(provider, filter, closing)),
+    canonical: canonicalLogs,
+    differsByPruning: (own, others) => differsByPruning(own, others, pinnedNumber()),
+    onAlarm: recordAlarm,
+  })
+  return result.kind === 'value' ? result.value : []
 }
 
 async function queryLogs(

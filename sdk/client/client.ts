@@ -285,23 +285,27 @@ type Send = (
 /** @param generation - Default: the active one. */
 function clientOver(send: Send, options: ClientOptions, generation?: number): Client {
   const timeoutMs = options.timeoutMs ?? DEFAULT_TIMEOUT_MS
+
   let generations: readonly number[] | undefined
   const getGenerations = async (): Promise<readonly number[]> =>
     (generations ??= parseInfo(await send('Info', {}, timeoutMs)).generations ?? [0])
+
   const call = async (name: string, request: object, limitMs = timeoutMs): Promise<unknown> => {
     // The active generation goes unnamed, because older helpers refuse the field.
-    const isNamed =
+    const namesGeneration =
       generation !== undefined &&
       OF_GENERATION.test(name) &&
       (await getGenerations())[0] !== generation
-    return send(name, request, limitMs, isNamed ? generation : undefined)
+    return send(name, request, limitMs, namesGeneration ? generation : undefined)
   }
-  const limitFor = ({ algorithm = '' }: { algorithm?: string | undefined }) =>
+  const timeoutFor = ({ algorithm = '' }: { algorithm?: string | undefined }) =>
     isRsaAlgorithm(algorithm) ? (options.timeoutMs ?? RSA_TIMEOUT_MS) : timeoutMs
-  const mnemonic = async (request: object = {}): Promise<Mnemonic> =>
+
+  const getMnemonicInfo = async (request: object = {}): Promise<Mnemonic> =>
     parseMnemonic(await call('GetMnemonic', request))
   const info = async () => parseInfo(await call('Info', {}))
   const refresh = async () => parseInfo(await call('Refresh', {}))
+
   return {
     isReachable: async () => {
       try {
@@ -311,34 +315,42 @@ function clientOver(send: Send, options: ClientOptions, generation?: number): Cl
         return false
       }
     },
-    getMnemonic: async (request) => (await mnemonic(request)).mnemonic,
-    getMnemonicInfo: mnemonic,
+
+    getMnemonic: async (request) => (await getMnemonicInfo(request)).mnemonic,
+    getMnemonicInfo,
     getAddresses: async (request = {}) => parseAddresses(await call('GetAddresses', request)),
+
     getKey: async (path, request = {}) => {
       const { algorithm = 'secp256k1', scope = 'app' } = request
-      const key = parseKey(await call('GetKey', { path, ...request }, limitFor(request)))
+      const key = parseKey(await call('GetKey', { path, ...request }, timeoutFor(request)))
       // A wrong key under the right name is worse than none.
       if (key.path !== path || key.algorithm !== algorithm || key.scope !== scope)
         throw unexpected('a key for another label')
       return key
     },
+
     proveKey: async (path, request = {}) => {
       const { algorithm = 'secp256k1' } = request
-      const named = { [algorithm === 'tls' ? 'domain' : 'path']: path, ...request }
-      const proof = parseKeyProof(await call('ProveKey', named, limitFor(request)))
+      const pathField = algorithm === 'tls' ? 'domain' : 'path'
+      const body = { [pathField]: path, ...request }
+      const proof = parseKeyProof(await call('ProveKey', body, timeoutFor(request)))
+      // The client does not know whether the app's mnemonic is derived or imported.
       const kinds = [proofKindOf({ path, algorithm }), proofKindOf({ path, algorithm }, 'imported')]
       if (!kinds.includes(proof.kind)) throw unexpected('another kind of key')
       return proof
     },
+
     attest: async (input) => {
       const data = bytesToHex(typeof input === 'string' ? utf8ToBytes(input) : input)
       const attestation = parseAttestation(await call('Attest', { data }))
       if (attestation.data !== data) throw unexpected('evidence for other data')
       return attestation
     },
+
     getTlsKey: async (request) => parseTlsKey(await call('GetTlsKey', request)),
     getStorageKey: async (name) =>
       parseStorageKey(await call('GetStorageKey', name === undefined ? {} : { name })),
+
     getSecret: async (name) => {
       // Without a name the helper would list all, so a missing one is sent as the string
       // "undefined".
@@ -351,11 +363,13 @@ function clientOver(send: Send, options: ClientOptions, generation?: number): Cl
       if (!('names' in response)) throw unexpected('no names')
       return response.names
     },
+
     env: (name) => {
       const value = readEnvironment(name)
       if (value?.startsWith('sealed.')) throw stillSealed(name)
       return value
     },
+
     info,
     doctor: async () => {
       // biome-ignore lint/style/noProcessEnv: it looks for variables that were not unsealed
@@ -366,6 +380,7 @@ function clientOver(send: Send, options: ClientOptions, generation?: number): Cl
     refresh,
     onChange: (listener, everyMs = REFRESH_MS) => watch({ info, refresh }, listener, everyMs),
     version: async () => parseVersion(await call('Version', {})),
+
     getGenerations: async () => [...(await getGenerations())],
     // A missing argument becomes NaN, which the helper refuses.
     generation: (chosen) => clientOver(send, options, Number(chosen)),

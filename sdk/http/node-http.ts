@@ -182,58 +182,78 @@ async function exchange(
 ): Promise<HttpResponse> {
   const response = new Promise<HttpResponse>((resolve, reject) => {
     const node = requireProcess(request.peer)
-    const end = (): void => {
+
+    const stopWatching = (): void => {
       clearTimeout(timer)
       request.signal?.removeEventListener('abort', onAbort)
     }
-    const settle = (error: unknown): void => {
-      end()
+    const succeed = (received: HttpResponse): void => {
+      stopWatching()
+      resolve(received)
+    }
+    const fail = (error: unknown): void => {
+      stopWatching()
       reject(error)
       outgoing.destroy()
     }
+
     const outgoing = open({ ...request, url: new URL(request.url) })
-    let size = 0
-    let unread: Incoming | undefined
-    limitFraming(
-      outgoing,
-      () => size + (unread?.readableLength ?? 0),
-      (limit) => settle(tooLarge(request, limit, 'bytes of HTTP framing')),
-    )
-    outgoing.on('response', (incoming) => {
-      unread = incoming
-      const isDiverted = divert?.(incoming)
-      const body = createByteCollector()
-      incoming.on('data', (chunk: Uint8Array) => {
-        size += chunk.length
-        if (size > request.maxBytes) settle(tooLarge(request, request.maxBytes, 'bytes'))
-        else if (!isDiverted) body.append(chunk)
-      })
-      incoming.on('error', settle)
-      incoming.on('end', () => {
-        end()
-        resolve({
-          status: incoming.statusCode ?? 0,
-          headers: incoming.headers,
-          body: body.bytes(),
-        })
-      })
-    })
+    readResponse(request, outgoing, succeed, fail, divert)
+
     const onAbort = (): void =>
-      settle(unreachable(request, `the caller gave up asking ${request.peer}`))
-    const timer = setTimeout(() => settle(timedOut(request)), request.timeoutMs)
+      fail(unreachable(request, `the caller gave up asking ${request.peer}`))
+    const timer = setTimeout(() => fail(timedOut(request)), request.timeoutMs)
     if (request.signal !== undefined) {
       // One signal ends all calls of an app, and Node would warn of a leak from the eleventh on.
       node.getBuiltinModule('node:events').setMaxListeners(0, request.signal)
       request.signal.addEventListener('abort', onAbort, { once: true })
     }
-    outgoing.on('error', settle)
+
+    outgoing.on('error', fail)
     if (request.signal?.aborted === true) onAbort()
     // Node sets Content-Length for a body that is passed to `end` whole.
     else outgoing.end(request.body)
   })
+
   return await response.catch((cause: unknown) => {
     if (isEigenxError(cause)) throw cause
     throw unreachable(request, `${request.peer} cannot be reached`, cause)
+  })
+}
+
+/** Collects the response, within the limits on its body and on its framing. */
+function readResponse(
+  request: HttpRequest,
+  outgoing: ClientRequest,
+  succeed: (response: HttpResponse) => void,
+  fail: (error: unknown) => void,
+  divert?: (incoming: Incoming) => boolean,
+): void {
+  let bodyBytes = 0
+  let bodyStream: Incoming | undefined
+  limitFraming(
+    outgoing,
+    () => bodyBytes + (bodyStream?.readableLength ?? 0),
+    (limit) => fail(tooLarge(request, limit, 'bytes of HTTP framing')),
+  )
+
+  outgoing.on('response', (incoming) => {
+    bodyStream = incoming
+    const isDiverted = divert?.(incoming)
+    const body = createByteCollector()
+    incoming.on('data', (chunk: Uint8Array) => {
+      bodyBytes += chunk.length
+      if (bodyBytes > request.maxBytes) fail(tooLarge(request, request.maxBytes, 'bytes'))
+      else if (!isDiverted) body.append(chunk)
+    })
+    incoming.on('error', fail)
+    incoming.on('end', () =>
+      succeed({
+        status: incoming.statusCode ?? 0,
+        headers: incoming.headers,
+        body: body.bytes(),
+      }),
+    )
   })
 }
 
