@@ -1,5 +1,6 @@
 /** Adds the volume, the guard and the helper to a pod, and resolves its containers. @module */
 
+import { checkPod } from './check-pod.ts'
 import { type ImageConfig, makeContainer, type PreparedContainer } from './container.ts'
 import { describeGuard, requestGuardDevice } from './container-guard.ts'
 import { planGuardedStart } from './guarded-start.ts'
@@ -9,7 +10,7 @@ import { checkHostAliases } from './hosts.ts'
 import type { ToolkitInput } from './input.ts'
 import { refuseMarked } from './marker.ts'
 import { planPersistentVolume, refuseCdiVariable } from './persistent-volume.ts'
-import { checkPod, type Manifest } from './pod.ts'
+import type { Manifest } from './pod.ts'
 import { allContainers, type Pod, type PodContainer } from './pod-spec.ts'
 import type { Refuse } from './refusals.ts'
 

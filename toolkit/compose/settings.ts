@@ -1,7 +1,7 @@
 /** A service's user, privileges and resources. @module */
 import { planCapabilities } from '../../policy/prepare/capabilities.ts'
+import { checkPod } from '../../policy/prepare/check-pod.ts'
 import type { ImageConfig } from '../../policy/prepare/container.ts'
-import { checkPod } from '../../policy/prepare/pod.ts'
 import { canRemoveFilter } from '../../policy/prepare/ports.ts'
 import { type Refuse, textOf } from '../../policy/prepare/refusals.ts'
 import { NO_DEVICES, type ServiceFields } from './keys.ts'

@@ -1,7 +1,8 @@
 /** What a manifest may say, field by field; what it becomes is in prepare.test.ts. */
 import { describe, expect, it } from 'vitest'
 import { stringify } from 'yaml'
-import { checkPod, parsePod } from '../../../policy/prepare/pod.ts'
+import { checkPod } from '../../../policy/prepare/check-pod.ts'
+import { parsePod } from '../../../policy/prepare/pod.ts'
 import { refusalOf } from '../../kit/errors.ts'
 import { container, type Manifest, podYaml } from './kit.ts'
 
