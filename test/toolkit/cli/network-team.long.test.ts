@@ -3,6 +3,7 @@ import { generateIdentity, identityToRecipient } from 'age-encryption'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { parse } from 'yaml'
 import * as poster from '../../../kms/chain/poster.ts'
+import * as requests from '../../../kms/chain/request-all.ts'
 import { parseKmsConfig } from '../../../kms/config/operator-toml.ts'
 import { readOperatorSet } from '../../../sdk/chain/operators.ts'
 import { createChainReader } from '../../../sdk/chain/reader.ts'
@@ -319,6 +320,54 @@ it('network replace continues with the saved keys, and returns the old operatorâ
   )
 })
 
+describe('--fund at a base fee of 100 gwei', () => {
+  /** anvil's blocks would lower the fee. */
+  async function raiseFee(): Promise<void> {
+    await revertAfterTest()
+    const { requestAll } = requests
+    const spy = vi.spyOn(requests, 'requestAll').mockImplementation(async (...call) => {
+      const responses = await requestAll(...call)
+      for (const response of responses)
+        if (call[1] === 'eth_getBlockByNumber' && response.kind === 'value')
+          Object(response.value).baseFeePerGas = `0x${(100e9).toString(16)}`
+      return responses
+    })
+    onTestFinished(() => spy.mockRestore())
+  }
+  const withFirst = (line: string): string =>
+    line.replace('FIRST', operatorsOf(founded)[0]?.address ?? '')
+
+  it.each([
+    [`network create --name costly ${TEAM}`, () => checkout()],
+    ['network replace FIRST --force --fund 0.04', () => checkout(founded.files)],
+  ])('%s sends and writes nothing, and names an amount that works', async (line, open) => {
+    await raiseFee()
+    const project = open()
+    const [files, before] = [{ ...project.files }, await sent()]
+    const { code, said } = await project.run(withFirst(line))
+    expect([code, project.files, await sent()], said).toEqual([2, files, before])
+
+    const [, needed] = /with\s--fund\s(\S+)/.exec(said) ?? []
+    // A command of this kit cannot read a file that it wrote, so a team needs a second run.
+    await project.run(`${withFirst(line)} --fund ${needed}`)
+    expect(await project.run(`${withFirst(line)} --fund ${needed}`)).toMatchObject({ code: 0 })
+  })
+
+  it.each([
+    [`network allow 0x${'77'.repeat(20)} --fund 0.01`, 'cannot'],
+    [`network replace FIRST --force --with 0x${'77'.repeat(20)} --fund 0.01`, 'cannot'],
+    [`network replace FIRST --force --fund 0.01 --from ${devAddress(0)}`, 'cannot'],
+    ['network replace FIRST --force --fund 0.09', 'may not'],
+    [`network allow FIRST ${devAddress(7)} --fund 0.01`, undefined],
+    [`network create ${TEAM}`, undefined],
+  ])('%s finishes, with the warning: %s', async (line, verdict) => {
+    await raiseFee()
+    const { code, said } = await checkout(founded.files).run(withFirst(line))
+    const [, warning] = /warning: --fund \S+ (cannot|may not) pay/.exec(said) ?? []
+    expect([code, warning], said).toEqual([0, verdict])
+  })
+})
+
 describe('a team with --account-key', () => {
   const FOUND = `network create --name apart ${TEAM} --exact-members`
   const team = checkout()
@@ -412,7 +461,12 @@ describe('a team with --account-key', () => {
     const batch = await project.run(`${line} --from ${devAddress(0)}`)
     expect(JSON.parse(batch.text).transactions).toHaveLength(3)
     // So dear a transfer stops the command between the registration and the signing key's funding.
-    const estimate = vi.spyOn(poster, 'readGasEstimate').mockResolvedValue(10n ** 18n)
+    const { readGasEstimate } = poster
+    const estimate = vi
+      .spyOn(poster, 'readGasEstimate')
+      .mockImplementation(async (chain, call) =>
+        call.value === undefined ? readGasEstimate(chain, call) : 10n ** 18n,
+      )
     const stopped = await project.run(line).finally(() => estimate.mockRestore())
     expect([stopped.code, stopped.said]).toEqual([2, expect.stringContaining('left nothing')])
     const { code, said } = await project.run(line)
