@@ -56,20 +56,25 @@ export function createManagerApp(deps: ManagerDeps): Hono {
   app.get('/openapi.json', (c) => c.json(toOpenApi(MANAGER_API, '0')))
   app.post('/v0/delegate', async (c) => {
     const { chain, salt } = parseQuery(new URL(c.req.url).searchParams)
-    const keys = await parseBody(c.req.raw)
     const delegator = deps.delegators.get(chain)
+    // Before the body is read, so that shedding a flood takes little CPU time.
+    delegator?.requireRoom()
+
+    const keys = await parseBody(c.req.raw)
     if (delegator === undefined) throw badQuery(`Unknown Chain ID ${chain}`)
     const saltBytes = parseHex(salt, 32)
     if (saltBytes === undefined) throw badQuery('the salt is 32 bytes of hex')
     const request = { ...keys, authorization: parseSignature(c.req.header('authorization')) }
     if (keys.ephemeralPubKey.length > MAX_POINT_TEXT || keys.targetPubKey.length > MAX_KEY_TEXT)
       throw cryptographic('Invalid key size')
+
     const secret = await within(delegator(request), {
       afterMs: RESPONSE_TIMEOUT_MS,
       what: 'delegation',
       message: 'the operators did not respond in time',
       stage: 'quorum',
     })
+
     const encryptedSharedSecret = toHex(encryptForReader(request, secret))
     const proof = await deps.account.signTypedData({
       domain: delegateDomain(chain, toHex(saltBytes)),

@@ -26,24 +26,29 @@ export const RETRY_AFTER_SECONDS = 1
 
 type QueuedRead = { request: SignedDelegation; reject: (error: unknown) => void }
 
-/**
- * @param startRound - The round counts as open until the returned promise settles.
- * @returns A function that enqueues a read. Beyond the limits, the read is rejected with OVERLOADED.
- */
+export type ReadQueue<Read> = {
+  /** @throws EigenxError OVERLOADED if the queue is full */
+  requireRoom: () => void
+  /** Throws as `requireRoom` does. A read that waits too long is rejected with OVERLOADED. */
+  enqueue: (read: Read) => void
+}
+
+/** @param startRound - The round counts as open until the returned promise settles. */
 export function createReadQueue<Read extends QueuedRead>(
   startRound: (batch: readonly Read[]) => Promise<void>,
-): (read: Read) => void {
+): ReadQueue<Read> {
   /** In order of arrival, each with the timer that ends its wait. */
   const waiting = new Map<Read, NodeJS.Timeout>()
   let openRounds = 0
   let isScheduled = false
 
-  function enqueue(read: Read): void {
-    if (waiting.size >= MAX_WAITING_READS) {
-      read.reject(overloaded(`${MAX_WAITING_READS} reads are already waiting for the operators`))
-      return
-    }
+  function requireRoom(): void {
+    if (waiting.size >= MAX_WAITING_READS)
+      throw overloaded(`${MAX_WAITING_READS} reads are already waiting for the operators`)
+  }
 
+  function enqueue(read: Read): void {
+    requireRoom()
     waiting.set(read, setTimeout(expire, MAX_WAIT_MS, read))
     scheduleDispatch(BATCH_WINDOW_MS)
   }
@@ -78,7 +83,7 @@ export function createReadQueue<Read extends QueuedRead>(
     scheduleDispatch(BATCH_WINDOW_MS)
   }
 
-  return enqueue
+  return { requireRoom, enqueue }
 }
 
 /** The oldest reads that fit into one request to an operator, and at least one. */

@@ -23,8 +23,12 @@ export type DelegatorDeps = PartialsDeps & {
 
 /** The x coordinate of K·sk, or the operators' concatenated ciphertexts for the reader. */
 export type Secret = { x: Uint8Array } | { sealed: Uint8Array }
-/** @throws EigenxError of the operators, QUORUM_NOT_REACHED, OVERLOADED */
-export type Delegator = (request: SignedDelegation) => Promise<Secret>
+export type Delegator = {
+  /** @throws EigenxError of the operators, QUORUM_NOT_REACHED, OVERLOADED */
+  (request: SignedDelegation): Promise<Secret>
+  /** @throws EigenxError OVERLOADED if the queue is full */
+  requireRoom: () => void
+}
 
 type PendingRequest = {
   request: SignedDelegation
@@ -45,12 +49,13 @@ export function createDelegator(deps: DelegatorDeps): Delegator {
         })
         .then(close, close)
     })
-  const enqueue = createReadQueue(startRound)
+  const { enqueue, requireRoom } = createReadQueue(startRound)
 
-  return (request) =>
+  const delegate = (request: SignedDelegation): Promise<Secret> =>
     new Promise((resolve, reject) => {
       enqueue({ request, parts: [], refusals: [], resolve, reject, isDone: false })
     })
+  return Object.assign(delegate, { requireRoom })
 }
 
 /**

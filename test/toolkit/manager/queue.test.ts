@@ -108,7 +108,7 @@ test.each([
 ])('%s reads that wait for one slow operator do not hold up the queue', async (_, request) => {
   simulateClock()
   const read = startReplica(operatorsWith((operator) => (operator === 0 ? 4900 : 10)))
-  await repeat(4, 50, () => read(request))
+  await repeat(4, 50, () => void read(request))
 
   const next = read()
   await vi.runAllTimersAsync()
@@ -133,7 +133,7 @@ test('a read is refused if its gateway is replaced while it waits', async () => 
     await sleep(2000)
     return json(503, { code: 'OVERLOADED' })
   })
-  await repeat(4, 50, () => read())
+  await repeat(4, 50, () => void read())
   const [waiting] = await repeat(1, 1000, () => read())
 
   world.state.platform = { ...world.platform, gateway: CONTRACT }
@@ -145,15 +145,15 @@ test('a read is refused if its gateway is replaced while it waits', async () => 
 test('a full queue refuses at once, and a read that has waited four seconds is never sent', async () => {
   simulateClock()
   const startRound = vi.fn(async (_: readonly unknown[]) => void (await sleep(5000)))
-  const enqueue = createReadQueue(startRound)
+  const { enqueue } = createReadQueue(startRound)
   const reject = vi.fn()
 
-  for (let i = 0; i < 257; i++) enqueue({ request: SEALED, reject })
-  expect(reject.mock.calls).toMatchObject([[{ code: 'OVERLOADED' }]])
+  for (let i = 0; i < 256; i++) enqueue({ request: SEALED, reject })
+  expect(() => enqueue({ request: SEALED, reject })).toThrow('already waiting')
   await vi.advanceTimersByTimeAsync(3999)
-  expect(reject).toHaveBeenCalledTimes(1)
+  expect(reject).not.toHaveBeenCalled()
   await vi.advanceTimersByTimeAsync(1)
-  expect(reject).toHaveBeenCalledTimes(257 - 64)
+  expect(reject).toHaveBeenCalledTimes(256 - 64)
 
   await vi.runAllTimersAsync()
   enqueue({ request: SEALED, reject })
@@ -161,10 +161,20 @@ test('a full queue refuses at once, and a read that has waited four seconds is n
   expect(startRound.mock.calls.map(([batch]) => batch.length)).toEqual([16, 16, 16, 16, 1])
 })
 
+test('with a full queue, a request gets 503 and Retry-After before its body is read', async () => {
+  simulateClock()
+  for (let i = 0; i < 256; i++) void world.delegator(SEALED)
+
+  const path = `/v0/delegate?chain_id=${chainId}&salt=${nox.salt}`
+  const { status, headers } = await world.app.request(path, { method: 'POST', body: 'no JSON' })
+
+  expect([status, headers.get('retry-after')]).toEqual([503, '1'])
+})
+
 test('rounds stay within the operators’ rate limit', async () => {
   simulateClock()
   const startRound = vi.fn(async () => undefined)
-  const enqueue = createReadQueue(startRound)
+  const { enqueue } = createReadQueue(startRound)
 
   await repeat(100, 10, () => enqueue({ request: SEALED, reject: vi.fn() }))
 
