@@ -17,7 +17,7 @@ import {
   type OperatorRefusal,
   unlessRefused,
 } from '../../sdk/errors.ts'
-import type { HttpExchange } from '../../sdk/http/node-http.ts'
+import type { HttpExchange, HttpResponse } from '../../sdk/http/node-http.ts'
 import {
   DELEGATE_PATH,
   type DelegateRequest,
@@ -27,7 +27,7 @@ import {
   type SignedDelegation,
 } from '../../sdk/wire/delegation.ts'
 import { parseRsaPublicKeyDer } from '../../sdk/wire/rsa-oaep.ts'
-import type { Sessions } from './sessions.ts'
+import type { Session, Sessions } from './sessions.ts'
 
 export const OPERATOR_TIMEOUT_MS = 5_000
 const MAX_RESPONSE_BYTES = 256 * 1024
@@ -55,6 +55,15 @@ export type PartialsDeps = {
 /** `isDone`: the responses of other operators have already completed the request. */
 type Batch = readonly { request: SignedDelegation; isDone: boolean }[]
 
+/** An operator's partial result for one request, or its refusal. */
+type Outcome = Uint8Array | OperatorRefusal
+
+/** `body` is the request's, to which the operator binds its encrypted results. */
+type Exchanged = { session: Session | undefined; body: Uint8Array; response: HttpResponse }
+
+/** A request with the operator's entry for it. */
+type Item = { request: SignedDelegation } & DelegateResponse['answers'][number]
+
 export const isSealed = ({ targetPubKey }: SignedDelegation): boolean =>
   targetPubKey.startsWith(SEALED_PREFIX)
 
@@ -65,76 +74,122 @@ export async function requestPartials(
   batch: Batch,
   table: KeyTable,
   isRetry = false,
-): Promise<readonly (Uint8Array | OperatorRefusal)[]> {
-  const { address, url } = operator
-  const refusalOf = (code: string, message = 'refused') => ({ operator: address, code, message })
-  const refuseAll = (refusal: OperatorRefusal) => batch.map(() => refusal)
-  const reportFault = (message: string) => {
-    const refusal = protocolRefusal(address, message)
-    deps.onFaultyOperator(refusal)
-    return refusal
-  }
+): Promise<readonly Outcome[]> {
+  const { address } = operator
   try {
-    const session = await deps.sessions.of(operator)
-    const request: DelegateRequest = {
-      contract: deps.contract,
-      chainId: deps.chainId,
-      version: table.version,
-      session: session?.id,
-      requests: batch.map(({ request }) => request),
-    }
-    const body = utf8ToBytes(JSON.stringify(request))
-    const { status, ...rest } = await deps.exchange({
-      method: 'POST',
-      url: `${url}${DELEGATE_PATH}`,
-      headers: { 'content-type': 'application/json' },
-      body,
-      timeoutMs: OPERATOR_TIMEOUT_MS,
-      maxBytes: MAX_RESPONSE_BYTES,
-      peer: `operator ${address}`,
-      keepAlive: true,
-    })
-    if (status !== 200) {
-      const refusal = explainRefusal(address, { status, ...rest })
-      if (refusal.code !== 'PEER_UNAUTHENTICATED') return refuseAll(refusal)
-      // The operator may have restarted and lost the session.
-      deps.sessions.forget(address)
-      return isRetry ? refuseAll(refusal) : requestPartials(deps, operator, batch, table, true)
-    }
-    const response = ResponseSchema.safeParse(tryJson(rest.body)).data
-    if (response?.answers.length !== batch.length)
-      return refuseAll(reportFault('sent a malformed response'))
-    // Other operators have already completed every request.
-    if (batch.every(({ isDone }) => isDone)) return []
-    const items = batch.map(({ request }, i) => ({ request, ...response.answers[i] }))
-    const points = items
-      .filter(({ request, error }) => session && error === undefined && !isSealed(request))
-      .map(({ request }) => bytesOf(request.ephemeralPubKey))
-    const parts = decryptBatch(session?.key, sha256(body), response.batch, points.length)
-    if (parts === undefined) return refuseAll(reportFault('sent a batch that does not decrypt'))
-    const publicShare = publicShareOf(table.publicShares, address)
-    if (points.length > 0 && !verifyDelegated(publicShare, points, parts))
-      return refuseAll(
-        reportFault('sent a partial decryption that does not match its public share'),
-      )
-    const unassigned = [...parts.partials]
-    return items.map(({ request, error, sealed }) => {
-      if (error !== undefined) return refusalOf(error)
-      if (!isSealed(request))
-        return unassigned.shift() ?? refusalOf('METHOD_DISABLED', 'does not know this manager')
-      const block = bytesOf(sealed ?? '')
-      // With a wrong length, the reader could not split the concatenated ciphertexts.
-      return block.length === blockBytesFor(request)
-        ? block
-        : reportFault('sent no valid ciphertext for the reader')
-    })
+    const exchanged = await sendBatch(deps, operator, batch, table.version)
+    if (exchanged.response.status === 200)
+      return verifyResponse(deps, address, batch, table, exchanged)
+
+    const refusal = explainRefusal(address, exchanged.response)
+    if (refusal.code !== 'PEER_UNAUTHENTICATED') return refuseAll(batch, refusal)
+
+    // The operator may have restarted and lost the session.
+    deps.sessions.forget(address)
+    return isRetry ? refuseAll(batch, refusal) : requestPartials(deps, operator, batch, table, true)
   } catch (error) {
-    if (isEigenxError(error, 'PEER_UNAUTHENTICATED'))
-      return refuseAll(refusalOf(error.code, error.shortMessage))
-    const failure = explainFailure(address, error)
-    return refuseAll(failure.code === 'OPERATOR_PROTOCOL' ? reportFault(failure.message) : failure)
+    return refuseAll(batch, explainError(deps, address, error))
   }
 }
+
+async function sendBatch(
+  deps: PartialsDeps,
+  operator: OperatorEndpoint,
+  batch: Batch,
+  version: number,
+): Promise<Exchanged> {
+  const session = await deps.sessions.of(operator)
+  const request: DelegateRequest = {
+    contract: deps.contract,
+    chainId: deps.chainId,
+    version,
+    session: session?.id,
+    requests: batch.map(({ request }) => request),
+  }
+  const body = utf8ToBytes(JSON.stringify(request))
+
+  const response = await deps.exchange({
+    method: 'POST',
+    url: `${operator.url}${DELEGATE_PATH}`,
+    headers: { 'content-type': 'application/json' },
+    body,
+    timeoutMs: OPERATOR_TIMEOUT_MS,
+    maxBytes: MAX_RESPONSE_BYTES,
+    peer: `operator ${operator.address}`,
+    keepAlive: true,
+  })
+  return { session, body, response }
+}
+
+function verifyResponse(
+  deps: PartialsDeps,
+  operator: Address,
+  batch: Batch,
+  table: KeyTable,
+  { session, body, response }: Exchanged,
+): Outcome[] {
+  const refuseAsFaulty = (message: string) => refuseAll(batch, reportFault(deps, operator, message))
+
+  const parsed = ResponseSchema.safeParse(tryJson(response.body)).data
+  if (parsed?.answers.length !== batch.length) return refuseAsFaulty('sent a malformed response')
+
+  // Other operators have already completed every request.
+  if (batch.every(({ isDone }) => isDone)) return []
+
+  const items = batch.map(({ request }, i): Item => ({ request, ...parsed.answers[i] }))
+  const isEncryptedToManager = ({ request, error }: Item): boolean =>
+    session !== undefined && error === undefined && !isSealed(request)
+  const points = items
+    .filter(isEncryptedToManager)
+    .map(({ request }) => bytesOf(request.ephemeralPubKey))
+  const decrypted = decryptBatch(session?.key, sha256(body), parsed.batch, points.length)
+  if (decrypted === undefined) return refuseAsFaulty('sent a batch that does not decrypt')
+
+  const publicShare = publicShareOf(table.publicShares, operator)
+  const isProven = points.length === 0 || verifyDelegated(publicShare, points, decrypted)
+  if (!isProven)
+    return refuseAsFaulty('sent a partial decryption that does not match its public share')
+
+  return assignOutcomes(deps, operator, items, decrypted.partials)
+}
+
+/** @param partials - Verified, in the order of the items that are neither refused nor sealed. */
+function assignOutcomes(
+  deps: PartialsDeps,
+  operator: Address,
+  items: readonly Item[],
+  partials: readonly Uint8Array[],
+): Outcome[] {
+  const unassigned = [...partials]
+  const noSession = { operator, code: 'METHOD_DISABLED', message: 'does not know this manager' }
+
+  return items.map(({ request, error, sealed }) => {
+    if (error !== undefined) return { operator, code: error, message: 'refused' }
+    if (!isSealed(request)) return unassigned.shift() ?? noSession
+
+    // With a wrong length, the reader could not split the concatenated ciphertexts.
+    const block = bytesOf(sealed ?? '')
+    if (block.length === blockBytesFor(request)) return block
+    return reportFault(deps, operator, 'sent no valid ciphertext for the reader')
+  })
+}
+
+function explainError(deps: PartialsDeps, operator: Address, error: unknown): OperatorRefusal {
+  if (isEigenxError(error, 'PEER_UNAUTHENTICATED'))
+    return { operator, code: error.code, message: error.shortMessage }
+
+  const failure = explainFailure(operator, error)
+  const isFault = failure.code === 'OPERATOR_PROTOCOL'
+  return isFault ? reportFault(deps, operator, failure.message) : failure
+}
+
+function reportFault(deps: PartialsDeps, operator: Address, message: string): OperatorRefusal {
+  const refusal = protocolRefusal(operator, message)
+  deps.onFaultyOperator(refusal)
+  return refusal
+}
+
+const refuseAll = (batch: Batch, refusal: OperatorRefusal): Outcome[] => batch.map(() => refusal)
 
 function blockBytesFor({ targetPubKey }: SignedDelegation): number | undefined {
   const spki = bytesOf(targetPubKey.slice(SEALED_PREFIX.length))
@@ -148,6 +203,7 @@ function decryptBatch(
   count: number,
 ) {
   if (key === undefined || count === 0) return { partials: [], proof: new Uint8Array() }
+
   const bytes = bytesOf(batch ?? '')
   let plain: Uint8Array
   try {
@@ -155,6 +211,7 @@ function decryptBatch(
   } catch {
     return undefined
   }
+
   const end = count * POINT_BYTES
   if (plain.length !== end + PROOF_BYTES) return undefined
   const partials = Array.from({ length: count }, (_, i) =>

@@ -45,70 +45,91 @@ export type SessionsDeps = {
   logFailure: FailureLog
 }
 
+/** An operator's response to a session request, and until when it holds. */
 type Lease = { session: Session | undefined; expiresMs: number }
 
-export function createSessions({ exchange, attest, now, logFailure }: SessionsDeps): Sessions {
+export function createSessions(deps: SessionsDeps): Sessions {
+  const { now, logFailure } = deps
+  const evidence = cacheEvidence(deps)
   const leases = new Map<Address, Lease>()
   const renewals = new Map<Address, Promise<Lease>>()
-  let evidence: { madeMs: number; request: Promise<SessionRequest> } | undefined
-  const request = () => {
-    if (evidence === undefined || now() > evidence.madeMs + EVIDENCE_TTL_MS) {
-      const made = { madeMs: now(), request: attest() }
-      evidence = made
-      made.request.catch(() => {
-        if (evidence === made) evidence = undefined
-      })
-    }
-    return evidence.request
+
+  async function sessionOf(operator: OperatorEndpoint): Promise<Session | undefined> {
+    const { session, expiresMs = 0 } = leases.get(operator.address) ?? {}
+    const isRenewalDue = now() >= expiresMs - RENEW_BEFORE_MS
+    if (!isRenewalDue) return session
+
+    // New evidence needs a new RSA key, which can take longer than a read may wait.
+    const renewal = renewals.get(operator.address) ?? renew(operator)
+    const isStillValid = now() < expiresMs
+    return isStillValid ? session : (await renewal).session
   }
-  const openSession = async ({ address, url }: OperatorEndpoint): Promise<Lease> => {
-    const { body, unwrap } = await request().catch((error: unknown) => {
-      // Not the operator's fault.
-      throw noSession(
-        `the helper gave no evidence (${isEigenxError(error) ? error.code : 'INTERNAL'})`,
-      )
-    })
-    const response = await exchange({
-      method: 'POST',
-      url: `${url}${SESSION_PATH}`,
-      headers: { 'content-type': 'application/json' },
-      body,
-      timeoutMs: SESSION_TIMEOUT_MS,
-      maxBytes: 16_384,
-      peer: `operator ${address}`,
-    })
-    if (response.status !== 200) {
-      const { code, message } = explainRefusal(address, response)
-      if (code !== 'METHOD_DISABLED') throw noSession(`${message} (${code})`)
-      const advice = 'The operator serves only sealed reads; check managers in its operator.toml.'
-      logFailure(describeSession(address), noSession(`${message} ${advice}`))
-      return { session: undefined, expiresMs: now() + SEALED_ONLY_MS }
-    }
-    const opened = SessionResponse.parse(tryJson(response.body))
-    const key = unwrap(parseHex(opened.key) ?? new Uint8Array())
-    return { session: { id: sessionIdOf(key), key }, expiresMs: 1000 * opened.expires }
-  }
-  const renew = (operator: OperatorEndpoint): Promise<Lease> => {
+
+  function renew(operator: OperatorEndpoint): Promise<Lease> {
     const { address } = operator
-    const renewal = openSession(operator).finally(() => renewals.delete(address))
+    const renewal = openSession(deps, operator, evidence).finally(() => renewals.delete(address))
     renewals.set(address, renewal)
+
     renewal.then(
       (lease) => leases.set(address, lease),
       (error: unknown) => logFailure(describeSession(address), error),
     )
     return renewal
   }
-  return {
-    evidence: request,
-    of: async (operator) => {
-      const { session, expiresMs = 0 } = leases.get(operator.address) ?? {}
-      if (now() < expiresMs - RENEW_BEFORE_MS) return session
-      // New evidence needs a new RSA key, which can take longer than a read may wait.
-      const renewal = renewals.get(operator.address) ?? renew(operator)
-      return now() < expiresMs ? session : (await renewal).session
-    },
-    forget: (operator) => void leases.delete(operator),
+
+  return { evidence, of: sessionOf, forget: (operator) => void leases.delete(operator) }
+}
+
+/** All operators get the same evidence. A failure is not cached. */
+function cacheEvidence({ attest, now }: SessionsDeps): Sessions['evidence'] {
+  let cached: { madeMs: number; request: Promise<SessionRequest> } | undefined
+
+  return () => {
+    if (cached !== undefined && now() <= cached.madeMs + EVIDENCE_TTL_MS) return cached.request
+
+    const fresh = { madeMs: now(), request: attest() }
+    cached = fresh
+    fresh.request.catch(() => {
+      if (cached === fresh) cached = undefined
+    })
+    return fresh.request
   }
+}
+
+async function openSession(
+  { exchange, now, logFailure }: SessionsDeps,
+  { address, url }: OperatorEndpoint,
+  evidence: Sessions['evidence'],
+): Promise<Lease> {
+  const { body, unwrap } = await evidence().catch((error: unknown) => {
+    // Not the operator's fault.
+    const code = isEigenxError(error) ? error.code : 'INTERNAL'
+    throw noSession(`the helper gave no evidence (${code})`)
+  })
+
+  const response = await exchange({
+    method: 'POST',
+    url: `${url}${SESSION_PATH}`,
+    headers: { 'content-type': 'application/json' },
+    body,
+    timeoutMs: SESSION_TIMEOUT_MS,
+    maxBytes: 16_384,
+    peer: `operator ${address}`,
+  })
+
+  if (response.status !== 200) {
+    const { code, message } = explainRefusal(address, response)
+    const servesOnlySealed = code === 'METHOD_DISABLED'
+    if (!servesOnlySealed) throw noSession(`${message} (${code})`)
+
+    const advice = 'The operator serves only sealed reads; check managers in its operator.toml.'
+    logFailure(describeSession(address), noSession(`${message} ${advice}`))
+    return { session: undefined, expiresMs: now() + SEALED_ONLY_MS }
+  }
+
+  const opened = SessionResponse.parse(tryJson(response.body))
+  const key = unwrap(parseHex(opened.key) ?? new Uint8Array())
+  return { session: { id: sessionIdOf(key), key }, expiresMs: 1000 * opened.expires }
 }
 
 const describeSession = (operator: Address): string => `the session with operator ${operator}`
