@@ -32,6 +32,7 @@ import { inspectRows, OWN_CONTRACTS } from './inspect.ts'
 import { logRows } from './log.ts'
 import { logReaderRows } from './log-reader.ts'
 import { logUnitRows } from './log-unit.ts'
+import { managerRows } from './manager.ts'
 import { memoryRows } from './memory.ts'
 import { overloadRows } from './overload.ts'
 import { podVmRows } from './podvm.ts'
@@ -83,6 +84,7 @@ const PARTS: Readonly<Record<string, () => Promise<Row[]>>> = {
   replicas: alone(replicaRows),
   providers: alone(providerRows),
   reshare: alone(reshareRows),
+  manager: alone(managerRows),
   waiting: alone(waitingRows),
   'log-reader': alone(logReaderRows),
   'log-unit': alone(logUnitRows),
