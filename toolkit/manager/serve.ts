@@ -7,8 +7,8 @@
  * @module
  */
 import { once } from 'node:events'
-import type { Server } from 'node:http'
-import { createAdaptorServer } from '@hono/node-server'
+import { createServer, type Server } from 'node:http'
+import { getRequestListener } from '@hono/node-server'
 import * as z from 'zod'
 import { configIn } from '../../helper/config/initdata-file.ts'
 import { asHttpServer } from '../../helper/http.ts'
@@ -27,6 +27,7 @@ import type { Domain } from '../../sdk/protocol/types.ts'
 import { toViemAccount } from '../../sdk/viem.ts'
 import { parseSecretsRequest } from '../../sdk/wire/secrets.ts'
 import { createManagerApp } from './app.ts'
+import { createBacklogDrain } from './backlog.ts'
 import { createFailureLog } from './failure-log.ts'
 import { createDelegator, type DelegatorDeps } from './round.ts'
 import { createSessions, type SessionRequest } from './sessions.ts'
@@ -63,11 +64,17 @@ export type RunningManager = {
  *   port cannot be opened
  */
 export async function startManager(options: ManagerOptions): Promise<RunningManager> {
-  const { tenants, helper, exchange, viewer = createTenantViewer, log } = options
+  const { tenants, helper, viewer = createTenantViewer, log } = options
   const logFailure = createFailureLog(log, () => performance.now())
   const onFaultyOperator: DelegatorDeps['onFaultyOperator'] = ({ operator, message }) =>
     log(`operator ${operator} ${message}`)
   await startSecp256k1()
+
+  const server = asHttpServer(createServer())
+  server.maxConnections = MAX_CONNECTIONS_PER_TENANT * tenants.length
+  const drainBacklog = createBacklogDrain(server)
+  // The costly work follows an operator's response.
+  const exchange: HttpExchange = (request) => options.exchange(request).finally(drainBacklog)
 
   const account = await toViemAccount(createClient({ transport: helper }))
   const attest = () => requestSession(helper)
@@ -89,8 +96,7 @@ export async function startManager(options: ManagerOptions): Promise<RunningMana
   })
 
   const { fetch } = createManagerApp({ delegators: new Map(delegators), account, logFailure })
-  const server = asHttpServer(createAdaptorServer({ fetch, overrideGlobalObjects: false }))
-  server.maxConnections = MAX_CONNECTIONS_PER_TENANT * tenants.length
+  server.on('request', getRequestListener(fetch, { overrideGlobalObjects: false }))
   const stop = (): void => {
     polling.abort()
     server.close()
