@@ -9,7 +9,6 @@ import type { PinMount } from './pinned-files.ts'
 import type { Manifest } from './pod.ts'
 import { allContainers, type Pod, type PodContainer } from './pod-spec.ts'
 import type { Refuse } from './refusals.ts'
-import { isSealed } from './resources.ts'
 import { listFiles, reportUnknownSubPaths, splitFiles, splitScratch } from './split-volumes.ts'
 import {
   COPY_NAME,
