@@ -15,20 +15,21 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { keccak256, type LocalAccount, numberToHex, zeroAddress } from 'viem'
 import type { Hex } from '../../sdk/bytes.ts'
-import {
-  createProvider,
-  type Provider,
-  parseQuantity,
-  RATE_LIMITED,
-  type RpcResult,
-  type TransactionRejection,
-} from '../../sdk/chain/provider.ts'
+import { createProvider, type Provider, type RpcResult } from '../../sdk/chain/provider.ts'
 import { describeRevert } from '../../sdk/chain/revert.ts'
 import type { Address, Hash32 } from '../../sdk/chain/types.ts'
 import { EigenxError } from '../../sdk/errors.ts'
-import { exponentialDelayMs } from '../../sdk/http/backoff.ts'
+import { countRefusals, outcomeOf, sendToAll, waitForReceipt } from './broadcast.ts'
 import { formatNeededEther, type Wallet } from './funding.ts'
-import { isDecided, type Responses, requestAll, type WaitRule } from './request-all.ts'
+import {
+  honestMedianRule,
+  medianOf,
+  quorumRule,
+  quoteReason,
+  requireQuorum,
+  trustedValue,
+} from './median.ts'
+import { type Responses, requestAll } from './request-all.ts'
 
 export type PosterConfig = {
   rpcUrls: readonly string[]
@@ -81,9 +82,6 @@ const MAX_COST = GWEI * GWEI
 const MAX_GAS = 2n ** 24n
 /** A replacement must pay at least 10 % more. 25 % also satisfies stricter nodes. */
 const raise = (fee: bigint) => fee + fee / 4n + 1n
-const FIRST_POLL_MS = 100
-/** Time for slower providers to respond, so that their values count in the median too. */
-const GRACE_MS = 1000
 /** How long a provider may lag behind the previous transaction: one Ethereum block. */
 const CATCH_UP_MS = 12_000
 /**
@@ -148,7 +146,8 @@ export function createPoster(config: PosterConfig): Poster {
   return {
     send(transaction, what) {
       const sent = last.then(async () => {
-        const hash = await sendOne(context, transaction, what, caughtUpAt)
+        const terms = await readTerms(context, transaction, what, caughtUpAt)
+        const hash = await sendUntilMined(context, transaction, terms, what)
         caughtUpAt = context.now() + CATCH_UP_MS
         return hash
       })
@@ -180,8 +179,6 @@ type Context = Required<Omit<PosterConfig, 'rpcUrls' | 'timeoutMs'>> & {
 
 type Fees = { maxFeePerGas: bigint; maxPriorityFeePerGas: bigint }
 
-type Outcome = 'accepted' | 'refused' | TransactionRejection
-
 /** About the size of a post. */
 const PROBE_BYTES = 2048
 const TRANSACTION_GAS = 21_000
@@ -202,30 +199,48 @@ async function readOwnBalance(context: Context): Promise<bigint> {
   return requireQuorum(medianOf(context, balances), context, balances, 'the account’s balance')
 }
 
-async function sendOne(
+/** What a transaction is first signed with, and the highest fee per gas that it may offer. */
+type Terms = { gas: bigint; nonce: bigint; fees: Fees; feeCeiling: bigint }
+
+async function readTerms(
   context: Context,
   transaction: Transaction,
   what: string,
   caughtUpAt: number,
-): Promise<Hash32> {
-  const { account, chainId, signal, now } = context
-  const from = account.address
-  const [estimate, firstNonce, market] = await Promise.all([
+): Promise<Terms> {
+  const from = context.account.address
+  const [estimate, nonce, market] = await Promise.all([
     estimateGas(context, { from, ...transaction }, what, caughtUpAt),
     readNonce(context, from, what),
     readMarket(context, what),
   ])
+
   const gas = withMargin(estimate, market.blockGas)
-  const ceiling = smaller(context.maxFeePerGas, MAX_COST / (gas + 1n))
-  let nonce = firstNonce
-  let fees = limitFees(market.fees, ceiling)
-  /** The fees of the newest transaction that a provider accepted. */
-  let accepted: Fees | undefined
-  /** Whether another pending transaction has the nonce, perhaps from an interrupted run. */
-  let isOccupied = false
+  const feeCeiling = smaller(context.maxFeePerGas, MAX_COST / (gas + 1n))
+  return { gas, nonce, fees: limitFees(market.fees, feeCeiling), feeCeiling }
+}
+
+/** Each round signs, broadcasts, waits for a receipt, and then corrects the nonce or the fees. */
+async function sendUntilMined(
+  context: Context,
+  transaction: Transaction,
+  terms: Terms,
+  what: string,
+): Promise<Hash32> {
+  const { account, chainId, signal, now } = context
+  const { gas, feeCeiling } = terms
   const deadline = now() + context.giveUpAfterMs
-  const hashes: Hash32[] = []
-  for (let raises = 0; !signal.aborted && now() < deadline; ) {
+
+  let { nonce, fees } = terms
+  let raises = 0
+  /** The fees of the newest transaction that a provider accepted. */
+  let acceptedFees: Fees | undefined
+  /** Whether another pending transaction has the nonce, perhaps from an interrupted run. */
+  let isNonceOccupied = false
+  /** A set, because at the fee ceiling the transaction no longer changes. */
+  const sentHashes = new Set<Hash32>()
+
+  while (!signal.aborted && now() < deadline) {
     const signed = await account.signTransaction({
       type: 'eip1559',
       chainId,
@@ -234,37 +249,40 @@ async function sendOne(
       ...transaction,
       ...fees,
     })
-    // At the fee ceiling the transaction no longer changes.
-    const hash = keccak256(signed)
-    if (!hashes.includes(hash)) hashes.push(hash)
+    sentHashes.add(keccak256(signed))
+
     const responses = await sendToAll(context, signed)
     const outcome = outcomeOf(responses)
-    if (outcome === 'accepted') accepted = fees
-    isOccupied ||= outcome === 'underpriced'
-    const isRefused = outcome === 'refused' || outcome === 'no-funds'
-    if (isRefused && accepted === undefined) {
-      if (outcome === 'refused') throw failed(what, notAccepted(responses))
+    if (outcome === 'accepted') acceptedFees = fees
+    if (outcome === 'underpriced') isNonceOccupied = true
+
+    // A refusal is final only if no earlier round's transaction can still be mined.
+    const wasEverAccepted = acceptedFees !== undefined
+    if (!wasEverAccepted && outcome === 'refused') throw failed(what, notAccepted(responses))
+    if (!wasEverAccepted && outcome === 'no-funds') {
       const needed = formatNeededEther(gas * fees.maxFeePerGas + (transaction.value ?? 0n))
       throw failed(what, `${cannotPay(context)}: it needs a balance of ${needed} ETH`)
     }
-    const isPending = accepted !== undefined && outcome !== 'underpriced'
-    const waitMs = isPending ? context.replaceAfterMs : context.pollMs
+
     // Whatever the providers returned, an earlier transaction may have been mined meanwhile.
+    const isPending = wasEverAccepted && outcome !== 'underpriced'
+    const waitMs = isPending ? context.replaceAfterMs : context.pollMs
     const until = Math.min(now() + waitMs, deadline)
-    const mined = await waitForReceipt(context, hashes, until, signed)
+    const mined = await waitForReceipt(context, [...sentHashes], until, signed)
     if (mined?.status === 'success') return mined.hash
     if (mined !== undefined) throw failed(what, 'its transaction reverted')
+
     if (outcome === 'nonce-too-low') {
-      if (accepted !== undefined || isOccupied)
+      if (wasEverAccepted || isNonceOccupied)
         throw failed(what, 'another transaction took its nonce')
       // The provider that returned the nonce lagged behind the one that got the transaction.
-      nonce = await readNonce(context, from, what)
-    } else if (isRefused && accepted !== undefined) {
+      nonce = await readNonce(context, account.address, what)
+    } else if (acceptedFees !== undefined && (outcome === 'refused' || outcome === 'no-funds')) {
       // The account or the providers do not allow a higher fee now. Keep the pending transaction.
-      fees = accepted
-    } else if (fees.maxFeePerGas < ceiling && raises < MAX_RAISES) {
+      fees = acceptedFees
+    } else if (fees.maxFeePerGas < feeCeiling && raises < MAX_RAISES) {
       raises++
-      fees = raiseFees(fees, ceiling)
+      fees = raiseFees(fees, feeCeiling)
     }
   }
   throw failed(what, signal.aborted ? 'it was aborted' : 'it was not mined in time')
@@ -311,7 +329,7 @@ function reasonOf({ providers, quorum }: Context, responses: Responses): string 
     response?.kind === 'revert' ? (response.data ?? []) : [],
   )
   const data = reasons.find(
-    (one) => reasons.filter((other) => other === one).length > providers.length - quorum,
+    (reason) => reasons.filter((other) => other === reason).length > providers.length - quorum,
   )
   return data === undefined ? '' : `: ${describeRevert(data)}`
 }
@@ -350,184 +368,20 @@ function limitFees(fees: Fees, ceiling: bigint): Fees {
   return { maxFeePerGas, maxPriorityFeePerGas: smaller(fees.maxPriorityFeePerGas, maxFeePerGas) }
 }
 
-function outcomeOf(responses: readonly RpcResult<unknown>[]): Outcome {
-  const refusals = responses.map((response) =>
-    response.kind === 'fault' ? response.refusal : undefined,
-  )
-  const isAccepted =
-    responses.some((response) => response.kind === 'value') || refusals.includes('known')
-  if (isAccepted) return 'accepted'
-  return REFUSALS.find((refusal) => refusals.includes(refusal)) ?? 'refused'
-}
-
-/** One provider that accepts the transaction is enough. The others still receive it. */
-function sendToAll(context: Context, signed: Hex): Promise<readonly RpcResult<unknown>[]> {
-  return requestAll(context, 'eth_sendRawTransaction', [signed], {
-    isEnough: (responses) =>
-      responses.some((response) => response?.kind === 'value') ||
-      REFUSALS.some((refusal) => countRefusals(responses, refusal) >= context.quorum),
-    graceMs: GRACE_MS,
-    abortsRest: false,
-  })
-}
-
-const REFUSALS: readonly TransactionRejection[] = [
-  'known',
-  'underpriced',
-  'nonce-too-low',
-  'no-funds',
-]
-
-function countRefusals(responses: Responses, refusal: TransactionRejection): number {
-  return responses.filter((response) => response?.kind === 'fault' && response.refusal === refusal)
-    .length
-}
-
-type Mined = { hash: Hash32; status: 'success' | 'reverted' }
-
-async function waitForReceipt(
-  context: Context,
-  hashes: readonly Hash32[],
-  until: number,
-  signed: Hex,
-): Promise<Mined | undefined> {
-  let resendAt = context.now() + context.resendAfterMs
-  // Poll quickly at first, for chains with short block times.
-  for (let poll = 1; ; poll++) {
-    for (const hash of hashes) {
-      const statusOf = (response: RpcResult<unknown>) =>
-        response.kind === 'value' ? receiptStatus(response.value, hash) : undefined
-      const responses = await requestAll(context, 'eth_getTransactionReceipt', [hash], {
-        isEnough: (given) => isDecided(given, context.quorum, statusOf),
-        graceMs: 0,
-        abortsRest: true,
-      })
-      const statuses = responses.map(statusOf)
-      for (const status of ['success', 'reverted'] as const)
-        if (statuses.filter((found) => found === status).length >= context.quorum)
-          return { hash, status }
-    }
-    if (context.signal.aborted || context.now() >= until) return undefined
-    if (context.now() >= resendAt) {
-      // A node that already has the transaction rejects it as known, which is harmless.
-      await sendToAll(context, signed)
-      resendAt = context.now() + context.resendAfterMs
-    }
-    const { signal } = context
-    const waitMs = exponentialDelayMs(poll, FIRST_POLL_MS, context.pollMs)
-    await sleep(waitMs, undefined, { signal }).catch(() => undefined)
-  }
-}
-
-function receiptStatus(value: unknown, hash: Hash32): Mined['status'] | undefined {
-  if (typeof value !== 'object' || value === null) return undefined
-  if (!('transactionHash' in value) || value.transactionHash !== hash) return undefined
-  if (!('status' in value)) return undefined
-  return value.status === '0x1' ? 'success' : value.status === '0x0' ? 'reverted' : undefined
-}
-
 async function readNonce(context: Context, from: Address, what: string): Promise<bigint> {
   const rule = honestMedianRule(context)
   const responses = await requestAll(context, 'eth_getTransactionCount', [from, 'latest'], rule)
   return requireQuorum(trustedValue(context, responses), context, responses, what)
 }
 
-function quorumRule({ quorum }: Pick<Context, 'quorum'>): WaitRule {
-  const kindOf = ({ kind }: RpcResult<unknown>) => (kind === 'fault' ? undefined : kind)
-  return {
-    isEnough: (responses) => isDecided(responses, quorum, kindOf),
-    graceMs: GRACE_MS,
-    abortsRest: true,
-  }
-}
-
-/**
- * For values that must be exact. More than a quorum may have to respond, up to the request timeout.
- */
-function honestMedianRule(context: Context): WaitRule {
-  const kindOf = (response: RpcResult<unknown>) =>
-    response.kind === 'revert' || quantitiesOf([response]).length > 0 ? response.kind : undefined
-  return {
-    isEnough: (responses) => {
-      const median = medianOf(context, responses)
-      return (
-        isDecided(responses, context.quorum, kindOf) &&
-        (median === undefined || isWithinHonestRange(context, responses, median))
-      )
-    },
-    graceMs: GRACE_MS,
-    abortsRest: true,
-  }
-}
-
-/**
- * The value to use, assuming an honest quorum: the median, if it must lie between two honest
- * values. Otherwise some responses are missing, and the greatest value is taken as the newest.
- */
-function trustedValue(context: Context, responses: Responses): bigint | undefined {
-  const median = medianOf(context, responses)
-  if (median === undefined || isWithinHonestRange(context, responses, median)) return median
-  return quantitiesOf(responses).reduce((a, b) => (a < b ? b : a))
-}
-
-/** Whether the values at or below `value`, and those at or above it, each include an honest one. */
-function isWithinHonestRange(
-  { providers, quorum }: Context,
-  responses: Responses,
-  value: bigint,
-): boolean {
-  const maxFaulty = providers.length - quorum
-  const values = quantitiesOf(responses)
-  const atMost = values.filter((other) => other <= value).length
-  const atLeast = values.filter((other) => other >= value).length
-  return atMost > maxFaulty && atLeast > maxFaulty
-}
-
-/** The lower median; `undefined` if fewer than a quorum returned a number. */
-function medianOf({ quorum }: Pick<Context, 'quorum'>, responses: Responses): bigint | undefined {
-  const values = quantitiesOf(responses)
-  values.sort((a, b) => (a < b ? -1 : a > b ? 1 : 0))
-  return values.length >= quorum ? values[Math.floor((values.length - 1) / 2)] : undefined
-}
-
-function quantitiesOf(responses: Responses): bigint[] {
-  return responses.flatMap((response) => {
-    const value = response?.kind === 'value' ? parseQuantity(response.value) : undefined
-    return value === undefined ? [] : [value]
-  })
-}
-
-function requireQuorum(
-  median: bigint | undefined,
-  { quorum }: Pick<Context, 'quorum'>,
-  responses: readonly RpcResult<unknown>[],
-  what: string,
-): bigint {
-  if (median !== undefined) return median
-  const isLimited = responses.some(
-    (response) => response.kind === 'fault' && response.fault === RATE_LIMITED,
-  )
-  const reason = isLimited ? RATE_LIMITED : quoteReason(responses)
-  throw new EigenxError(
-    'CHAIN_UNAVAILABLE',
-    `Too few RPC providers responded while ${what} was prepared${reason === undefined ? '' : ` (${reason})`}`,
-    { needed: quorum, got: quantitiesOf(responses).length },
-  )
-}
-
 function smaller(a: bigint, b: bigint): bigint {
   return a < b ? a : b
 }
 
-/** The words of the first provider that gave a reason. */
-function quoteReason(responses: readonly RpcResult<unknown>[]): string | undefined {
-  const reasons = responses.map((response) => response.kind === 'fault' && response.reason)
-  const index = reasons.findIndex(Boolean)
-  return index < 0 ? undefined : `provider ${index + 1} says: ${reasons[index]}`
-}
-
 function notAccepted(responses: readonly RpcResult<unknown>[]): string {
-  const faults = responses.map((one) => (one.kind === 'fault' ? one.fault : 'reverted'))
+  const faults = responses.map((response) =>
+    response.kind === 'fault' ? response.fault : 'reverted',
+  )
   return `no RPC provider accepts it (${quoteReason(responses) ?? [...new Set(faults)].join(', ')})`
 }
 
