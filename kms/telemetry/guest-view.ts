@@ -59,66 +59,108 @@ export function withGuests(view: SetView, facts: GuestFacts): SetView {
   return { ...withHeadline(keys, view.operators), guests }
 }
 
+type Committee = { threshold: number; participants: number }
+type Guest = PublishedPolicy['guests'][number]
+type Refusal = { operator: string; reason: string }
+/** `possible`: the operator may refuse the guest, depending on its host or on an unread policy. */
+type Refusals = { certain: Refusal[]; possible: Refusal[] }
+
 function assessGuests(
   holders: readonly string[],
-  { threshold, participants }: { threshold: number; participants: number },
-  { reference, isNetworkFile, nowSeconds, ...facts }: GuestFacts,
+  committee: Committee,
+  facts: GuestFacts,
 ): GuestView[] {
+  const { reference, isNetworkFile, nowSeconds } = facts
+  const { threshold } = committee
+  const guests = listGuests(reference, nowSeconds)
+
+  // An operator without a share serves no guest, whatever its policy.
   const policies = new Map([...facts.policies].filter(([operator]) => holders.includes(operator)))
   const hidden = facts.hidden.filter((operator) => holders.includes(operator))
-  const listed = reference.guests
-    .filter((guest) => isEnabled(guest.platform, reference.methods) && endOf(guest) > nowSeconds)
+  const holderFacts = { ...facts, policies, hidden }
+
+  const comparison = { baseline: isNetworkFile ? reference : undefined, threshold, nowSeconds }
+  const stricterByPlatform = new Map<GuestPlatform, Map<string, string>>()
+  for (const platform of new Set(guests.map((guest) => guest.platform)))
+    stricterByPlatform.set(platform, findStricterOperators(policies, platform, comparison))
+
+  return guests.map((guest) => {
+    const refusals = findRefusals(guest, holderFacts, stricterByPlatform.get(guest.platform))
+    return assessGuest(guest, refusals, { ...committee, holders: holders.length }, holderFacts)
+  })
+}
+
+/** The enabled guests that have not ended, each once. */
+function listGuests({ guests, methods }: PublishedPolicy, nowSeconds: number): Guest[] {
+  const entries = guests
+    .filter((guest) => isEnabled(guest.platform, methods) && endOf(guest) > nowSeconds)
     // Of two entries for a guest, the current one comes last and stays.
     .sort((a, b) => Number(isCurrent(a, nowSeconds)) - Number(isCurrent(b, nowSeconds)))
-  const baseline = isNetworkFile ? reference : undefined
-  const stricter = new Map(
-    [...new Set(listed.map(({ platform }) => platform))].map((platform) => [
-      platform,
-      findStricterOperators(policies, platform, { baseline, threshold, nowSeconds }),
-    ]),
-  )
-  return [...new Map(listed.map((guest) => [guestId(guest), guest])).values()].map((guest) => {
-    const wanted = { ...guest, hardenedBoot: reference.settings.require_hardened_boot === true }
-    const at = Math.max(nowSeconds, startOf(guest))
-    const refusing = [...policies].flatMap(([operator, policy]) => {
-      const reason =
-        whyGuestIsRefused(policy, wanted, at)?.message ??
-        facts.whyNoGuestIsServed?.(operator, policy, guest.platform)
-      return reason === undefined ? [] : { operator, reason }
-    })
-    const doubtful = [
-      ...[...(stricter.get(guest.platform) ?? [])].map(([operator, setting]) => ({
-        operator,
-        reason: `has a stricter ${setting}`,
-      })),
-      ...hidden.map((operator) => ({ operator, reason: `does not respond at ${POLICY_PATH}` })),
-    ].filter(({ operator }) => refusing.every((one) => one.operator !== operator))
-    const refusals = [...refusing, ...doubtful].map(({ operator, reason }) => ({
+  const byId = new Map(entries.map((guest) => [guestId(guest), guest]))
+  return [...byId.values()]
+}
+
+/** @param stricterSettings - By operator, a setting that is stricter than expected. */
+function findRefusals(
+  guest: Guest,
+  facts: GuestFacts,
+  stricterSettings: ReadonlyMap<string, string> = new Map(),
+): Refusals {
+  const wanted = { ...guest, hardenedBoot: facts.reference.settings.require_hardened_boot === true }
+  const atSeconds = Math.max(facts.nowSeconds, startOf(guest))
+  const certain = [...facts.policies].flatMap(([operator, policy]) => {
+    const reason =
+      whyGuestIsRefused(policy, wanted, atSeconds)?.message ??
+      facts.whyNoGuestIsServed?.(operator, policy, guest.platform)
+    return reason === undefined ? [] : { operator, reason }
+  })
+
+  const doubts: Refusal[] = []
+  for (const [operator, setting] of stricterSettings)
+    doubts.push({ operator, reason: `has a stricter ${setting}` })
+  for (const operator of facts.hidden)
+    doubts.push({ operator, reason: `does not respond at ${POLICY_PATH}` })
+
+  const refusing = new Set(certain.map(({ operator }) => operator))
+  return { certain, possible: doubts.filter(({ operator }) => !refusing.has(operator)) }
+}
+
+function assessGuest(
+  guest: Guest,
+  { certain, possible }: Refusals,
+  { threshold, participants, holders }: Committee & { holders: number },
+  { policies, hidden, isNetworkFile, nowSeconds }: GuestFacts,
+): GuestView {
+  const servingAtBest = holders - certain.length
+  const servingAtWorst = servingAtBest - possible.length
+  // Without the network file, a node cannot tell an outage from a new floor that all hosts meet.
+  // So possible refusals alone never take the count below the threshold.
+  const lowestCount = isNetworkFile ? 0 : Math.min(threshold, servingAtBest)
+  const serving = Math.max(lowestCount, servingAtWorst)
+  const tolerance = serving - threshold
+
+  const withoutPolicy = holders - policies.size - hidden.length
+  const isDue = isCurrent(guest, nowSeconds)
+  const notes = [
+    `${serving} of ${participants} serve it, ${threshold} needed`,
+    tolerance < 0 && 'BELOW THRESHOLD',
+    serving > servingAtWorst && 'fewer on some hosts',
+    withoutPolicy > 0 && `${withoutPolicy} of them only presumably`,
+    !isDue && `from ${guest.from}`,
+    guest.until !== undefined && `until ${guest.until}`,
+  ]
+
+  return {
+    guest: guestName(guest),
+    state: severityOf(tolerance),
+    summary: notes.filter(Boolean).join('; '),
+    isDue,
+    serving,
+    unknown: withoutPolicy,
+    tolerance,
+    refusals: [...certain, ...possible].map(({ operator, reason }) => ({
       operator,
       reason: toLine(reason, 100),
-    }))
-    // Without the network file, a node cannot tell an outage from a new floor that all hosts meet.
-    const least = isNetworkFile ? 0 : Math.min(threshold, holders.length - refusing.length)
-    const serving = Math.max(least, holders.length - refusals.length)
-    const unknown = holders.length - policies.size - hidden.length
-    const tolerance = serving - threshold
-    const notes = [
-      `${serving} of ${participants} serve it, ${threshold} needed`,
-      tolerance < 0 && 'BELOW THRESHOLD',
-      serving > holders.length - refusals.length && 'fewer on some hosts',
-      unknown > 0 && `${unknown} of them only presumably`,
-      !isCurrent(guest, nowSeconds) && `from ${guest.from}`,
-      guest.until !== undefined && `until ${guest.until}`,
-    ]
-    return {
-      guest: guestName(guest),
-      state: severityOf(tolerance),
-      summary: notes.filter(Boolean).join('; '),
-      isDue: isCurrent(guest, nowSeconds),
-      serving,
-      unknown,
-      tolerance,
-      refusals,
-    }
-  })
+    })),
+  }
 }

@@ -161,22 +161,26 @@ function valuesOf(sources: MetricsSources, usedTokens: Value): Record<GaugeName,
     [value(report)],
     ...report.platforms.map((key): Series => [value(key), { platform: tenantName(key) }]),
   ]
+
   return {
     ready: Number(report.status === 'ready'),
     build_info: report.version === undefined ? [] : [[1, { version: report.version }]],
     ...healthValuesOf(report),
     uptime_seconds: report.uptimeSeconds,
+
     key_version_timestamp_seconds: ofKeys((key) => key.keyVersion),
     key_epoch: ofKeys((key) => key.epoch),
     key_newest_activation_timestamp_seconds: sources.newestActivation(),
     key_share_held: ofKeys((key) => Number(key.shareHeld)),
     key_threshold: ofKeys((key) => key.threshold),
     key_participants: ofKeys((key) => key.participants),
+
     backup_current: ofKeys(
       ({ backup }) => backup && Number(backup.state === 'current' && backup.error === null),
     ),
     database_up: report.replica && Number(report.databaseOutage === undefined),
     leads: report.replica && Number(report.replica.isOurs),
+
     protocol_next_epoch: ofKeys(({ protocol }) => protocol?.nextEpoch),
     protocol_phase: phases.map((phase) => [Number(phase === protocol?.phase), { phase }]),
     protocol_epoch_open_seconds: protocol?.openSeconds,
@@ -192,9 +196,11 @@ function valuesOf(sources: MetricsSources, usedTokens: Value): Record<GaugeName,
     account_ether: money?.balance,
     account_year_ether: money?.year,
     protocol_late: late.map((operator) => [1, { operator }]),
+
     chain_finalized_block: finality?.block,
     chain_finality_lag_seconds: finality?.lagSeconds,
     chain_last_read_age_seconds: finality?.seenSecondsAgo,
+
     used_tokens: usedTokens,
     jwks_age_seconds: sources.jwksAges().map(({ method, ageSeconds }) => [ageSeconds, { method }]),
     remembered_entries: sources.cacheSizes().map(({ kind, entries }) => [entries, { kind }]),

@@ -40,57 +40,72 @@ export function createOutput(
   clock: () => number = () => performance.now(),
 ): Output {
   const buffered: Uint8Array[] = []
-  let bytes = 0
-  let lost = 0
-  let failures = 0
+  let bufferedBytes = 0
+  /** Dropped lines that no `log-gap` record reports yet. */
+  let droppedLines = 0
+  let lastGap = { lost: 0, atMs: 0 }
+
+  let failedFlushes = 0
   let stall: { code: string; sinceMs: number } | undefined
-  let gap = { lost: 0, atMs: 0 }
-  let retry: NodeJS.Timeout | undefined
-  const add = (line: string): void => {
+  let retryTimer: NodeJS.Timeout | undefined
+
+  const enqueue = (line: string): void => {
     const encoded = Buffer.from(line)
     buffered.push(encoded)
-    bytes += encoded.length
+    bufferedBytes += encoded.length
   }
-  const flush = (): void => {
-    clearTimeout(retry)
-    retry = undefined
-    try {
-      for (let [next] = buffered; next !== undefined; [next] = buffered) {
-        const written = write(next)
-        stall = undefined
-        bytes -= written
-        if (written < next.length) buffered[0] = next.subarray(written)
-        else buffered.shift()
-        if (buffered.length === 0 && lost > 0) {
-          add(gapRecord(lost))
-          lost = 0
-        }
+
+  /** @throws as `write` */
+  const drain = (): void => {
+    while (buffered[0] !== undefined) {
+      const line: Uint8Array = buffered[0]
+      const written = write(line)
+      stall = undefined
+      bufferedBytes -= written
+      if (written < line.length) buffered[0] = line.subarray(written)
+      else buffered.shift()
+
+      if (buffered.length === 0 && droppedLines > 0) {
+        enqueue(gapRecord(droppedLines))
+        droppedLines = 0
       }
-      failures = 0
-    } catch (error) {
-      stall = { code: errorCode(error) ?? 'unknown', sinceMs: stall?.sinceMs ?? clock() }
-      failures += 1
-      retry = setTimeout(flush, RETRY_MS)
-      if (failures > LAST_RETRIES) retry.unref()
     }
   }
-  return {
-    write: (line) => {
-      // After the first dropped line, drop all until the buffer is empty. That makes one gap, not
-      // many.
-      if (lost > 0 || bytes > MAX_WAITING_BYTES) gap = { lost: ++lost, atMs: clock() }
-      else add(line)
-      if (retry === undefined) flush()
-    },
-    flush,
-    health: () => {
-      const isBrief = stall?.code === 'EAGAIN' && clock() - stall.sinceMs < MAX_STALL_MS
-      return {
-        failure: isBrief ? undefined : stall?.code,
-        recentlyLost: clock() - gap.atMs < LOSS_REPORT_MS ? gap.lost : 0,
-      }
-    },
+
+  const flush = (): void => {
+    clearTimeout(retryTimer)
+    retryTimer = undefined
+    try {
+      drain()
+      failedFlushes = 0
+    } catch (error) {
+      stall = { code: errorCode(error) ?? 'unknown', sinceMs: stall?.sinceMs ?? clock() }
+      failedFlushes += 1
+      retryTimer = setTimeout(flush, RETRY_MS)
+      if (failedFlushes > LAST_RETRIES) retryTimer.unref()
+    }
   }
+
+  const writeOrDrop = (line: string): void => {
+    // After the first dropped line, drop all until the buffer is empty. That makes one gap, not
+    // many.
+    if (droppedLines > 0 || bufferedBytes > MAX_WAITING_BYTES) {
+      droppedLines += 1
+      lastGap = { lost: droppedLines, atMs: clock() }
+    } else enqueue(line)
+    if (retryTimer === undefined) flush()
+  }
+
+  const health = (): OutputHealth => {
+    const isPipeBrieflyFull = stall?.code === 'EAGAIN' && clock() - stall.sinceMs < MAX_STALL_MS
+    const isGapRecent = clock() - lastGap.atMs < LOSS_REPORT_MS
+    return {
+      failure: isPipeBrieflyFull ? undefined : stall?.code,
+      recentlyLost: isGapRecent ? lastGap.lost : 0,
+    }
+  }
+
+  return { write: writeOrDrop, flush, health }
 }
 
 function gapRecord(lost: number): string {

@@ -217,35 +217,29 @@ type KeyFacts = {
   backups?: () => BackupFacts
 }
 
+type OperatorFacts = KeyFacts & {
+  operator: Address
+  chainId: number
+  node: NodeStatus
+  platforms?: readonly (KeyFacts & Pick<TenantConfig, 'chainId' | 'contract'>)[]
+  /** How old the newest block may be for a grant; 0: any. */
+  maxLagSeconds?: number
+  expiries?: readonly Expiry[]
+  machines?: StatusReport['machines']
+  replica?: Pick<Lease, 'leader' | 'isOurs' | 'outage'> | undefined
+  refusesAll?: string | undefined
+  wrongSigningKey?: string | undefined
+  /** How many days ahead an expiry is reported. */
+  warnDays?: number
+}
+
 /** @param nowMs - Unix milliseconds. */
-export function reportStatus(
-  facts: KeyFacts & {
-    operator: Address
-    chainId: number
-    node: NodeStatus
-    platforms?: readonly (KeyFacts & Pick<TenantConfig, 'chainId' | 'contract'>)[]
-    /** How old the newest block may be for a grant; 0: any. */
-    maxLagSeconds?: number
-    expiries?: readonly Expiry[]
-    machines?: StatusReport['machines']
-    replica?: Pick<Lease, 'leader' | 'isOurs' | 'outage'> | undefined
-    refusesAll?: string | undefined
-    wrongSigningKey?: string | undefined
-    /** How many days ahead an expiry is reported. */
-    warnDays?: number
-  },
-  nowMs: number,
-): StatusReport {
+export function reportStatus(facts: OperatorFacts, nowMs: number): StatusReport {
   const { node, platforms = [] } = facts
   const key = reportKey(facts, nowMs)
   const outage = facts.replica?.outage
-  const reasons: string[] = []
-  if (!node.accepting) reasons.push('the operator is shutting down')
-  if (facts.wrongSigningKey !== undefined) reasons.push(facts.wrongSigningKey)
-  if (key.keyVersion === null) reasons.push('no key version is active yet')
-  else if (!key.shareHeld) reasons.push('this operator holds no share of the active key version')
-  const chainProblem = chainProblemOf(node, facts.maxLagSeconds ?? 0, nowMs)
-  if (chainProblem !== undefined) reasons.push(chainProblem)
+  const reasons = whyNotReady(facts, key, nowMs)
+
   return {
     status: reasons.length === 0 ? 'ready' : 'waiting',
     reasons,
@@ -256,14 +250,7 @@ export function reportStatus(
       const { chainId, contract } = tenant
       return { chainId, contract, ...reportKey(tenant, nowMs) }
     }),
-    finality:
-      node.chain === undefined
-        ? null
-        : {
-            block: Number(node.chain.finalizedBlock),
-            lagSeconds: Math.max(0, Math.floor(nowMs / 1000) - node.chain.finalizedAtSeconds),
-            seenSecondsAgo: Math.max(0, Math.floor((nowMs - node.chain.seenAtMs) / 1000)),
-          },
+    finality: finalityOf(node, nowMs),
     machines: facts.machines ?? [],
     expiring: expiringOf(facts.expiries ?? [], facts.warnDays ?? 0, nowMs),
     money: node.money?.(key.participants ?? 1) ?? null,
@@ -275,6 +262,40 @@ export function reportStatus(
     refusesAll: facts.refusesAll,
     uptimeSeconds: Math.floor((nowMs - node.startedAtMs) / 1000),
   }
+}
+
+function whyNotReady(facts: OperatorFacts, key: KeyReport, nowMs: number): string[] {
+  const { node } = facts
+  const reasons: string[] = []
+  if (!node.accepting) reasons.push('the operator is shutting down')
+  if (facts.wrongSigningKey !== undefined) reasons.push(facts.wrongSigningKey)
+
+  if (key.keyVersion === null) reasons.push('no key version is active yet')
+  else if (!key.shareHeld) reasons.push('this operator holds no share of the active key version')
+
+  const chainProblem = chainProblemOf(node, facts.maxLagSeconds ?? 0, nowMs)
+  if (chainProblem !== undefined) reasons.push(chainProblem)
+  return reasons
+}
+
+function finalityOf({ chain }: NodeStatus, nowMs: number): StatusReport['finality'] {
+  if (chain === undefined) return null
+  return {
+    block: Number(chain.finalizedBlock),
+    lagSeconds: Math.max(0, Math.floor(nowMs / 1000) - chain.finalizedAtSeconds),
+    seenSecondsAgo: Math.max(0, Math.floor((nowMs - chain.seenAtMs) / 1000)),
+  }
+}
+
+/** The part of a report about a tenant's key, or without a tenant about the master key. */
+export function findKeyReport(
+  report: StatusReport,
+  tenant: { chainId: number; contract: string } | undefined,
+): KeyReport | undefined {
+  if (tenant === undefined) return report
+  return report.platforms.find(
+    ({ chainId, contract }) => chainId === tenant.chainId && contract === tenant.contract,
+  )
 }
 
 function reportKey({ keys, epoch, backups }: KeyFacts, nowMs: number): KeyReport {
