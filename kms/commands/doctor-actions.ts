@@ -32,6 +32,11 @@ import { checkService } from './doctor-service.ts'
 import { withChain } from './with-chain.ts'
 
 const MAX_POLL_MS = 15_000
+const NO_AVS: ChecklistItem = {
+  done: false,
+  text: 'an AVS is configured',
+  next: 'Fill in contracts.avs in operator.toml.',
+}
 
 const hasFailed = ({ done, optional }: ChecklistItem): boolean => !done && !optional
 
@@ -85,35 +90,86 @@ async function runChecks(
   config: KmsConfig,
   keys: OperatorKeys,
 ): Promise<ChecklistItem[]> {
-  const { epochLog } = config.contracts
   const chain = await attempt('a quorum of RPC providers responds', () => deps.reader.latestBlock())
   if (!chain.done) return [chain, ...checkProviders(deps.reader, config)]
   const supported = await attempt('the chain can host the epoch log', () =>
     requireSupportedChain(deps.reader),
   )
   if (!supported.done) return [chain, supported]
-  const log = await attempt(`the epoch log is at ${epochLog}`, () =>
-    requireEpochLog(deps.reader, epochLog),
-  )
-  if (!log.done && epochLog === logDeployment(epochLog).address)
-    log.next = 'eigenx-tee kms deploy-log'
-  if (BigInt(config.contracts.avs) === 0n)
-    return [
-      chain,
-      log,
-      {
-        done: false,
-        text: 'an AVS is configured',
-        next: 'Fill in contracts.avs in operator.toml.',
-      },
-    ]
-  const stalled = await checkFinalState(deps.reader, config)
-  if (stalled.length > 0) return [chain, log, ...stalled]
+
+  const log = await checkEpochLog(deps.reader, config)
+  if (BigInt(config.contracts.avs) === 0n) return [chain, log, NO_AVS]
+  const finalityProblems = await checkFinalState(deps.reader, config)
+  if (finalityProblems.length > 0) return [chain, log, ...finalityProblems]
+
   const set = await deps.membership.current().catch(refusalAsNothing('OPERATOR_SET_INVALID'))
   const wrongKey = findWrongSigningKey(set, { ...keys, address: config.operator.address })
   if (wrongKey !== undefined)
     return [chain, log, { done: false, text: wrongKey, next: USE_REGISTERED_KEY }]
-  const moved = await checkRegisteredUrl(deps.reader, config, set)
+
+  const registeredUrl = await checkRegisteredUrl(deps.reader, config, set)
+  const running = await checkRunning(deps, config, keys)
+  const { quorum, service, report } = await checkService(deps, config)
+  const logProblems = log.done ? await checkLogReading(deps, config, report) : []
+  const headers = await checkHeaders(deps.reader, config)
+  if (logProblems.length > 0) {
+    const providers = checkProviders(deps.reader, config)
+    return [chain, log, ...registeredUrl, ...logProblems, ...headers, ...providers, running]
+  }
+
+  // Below the threshold no share can be confirmed, so the checks would wrongly report a missing
+  // one.
+  const joining = await checkJoin(deps, keys, {
+    withShares: !quorum.some(hasFailed),
+    publicUrl: config.listen.publicUrl,
+  })
+  const members = await readMembers(deps, await deps.reader.latestBlock())
+  const isRegistered = members.includes(keys.signer.operator)
+  for (const step of joining)
+    if (step.next === REGISTER) step.next = adviseOnRegistration(keys, isRegistered)
+
+  const balance = await checkBalance(config, keys, members.length)
+  const dependencies = await checkDependencies(deps.reader, config, report)
+  const apps = await checkAppRegistry(deps.reader, config)
+  const allowed = isRegistered ? [] : await checkAllowlist(deps, keys.signer.operator)
+  const history = await checkHistory(deps.reader, config)
+  const collateral = await checkCollateral(config)
+
+  // The first failure in this list becomes the user's next step.
+  return [
+    chain,
+    ...registeredUrl,
+    ...dependencies.first,
+    log,
+    ...apps,
+    ...history,
+    ...headers,
+    balance,
+    running,
+    ...allowed,
+    ...quorum,
+    ...joining,
+    ...service,
+    ...collateral,
+    ...dependencies.last,
+  ]
+}
+
+async function checkEpochLog(reader: ChainReader, config: KmsConfig): Promise<ChecklistItem> {
+  const { epochLog } = config.contracts
+  const log = await attempt(`the epoch log is at ${epochLog}`, () =>
+    requireEpochLog(reader, epochLog),
+  )
+  if (!log.done && epochLog === logDeployment(epochLog).address)
+    log.next = 'eigenx-tee kms deploy-log'
+  return log
+}
+
+async function checkRunning(
+  deps: OrderDeps,
+  config: KmsConfig,
+  keys: OperatorKeys,
+): Promise<ChecklistItem> {
   const { publicUrl = 'no listen.public_url' } = config.listen
   const running = await attempt(`the process responds at ${publicUrl}`, () =>
     requireRunning(deps, keys, publicUrl),
@@ -122,55 +178,15 @@ async function runChecks(
     config.listen.publicUrl === undefined
       ? 'Set listen.public_url in operator.toml.'
       : `Run \`eigenx-tee kms serve\`, and let ${publicUrl} lead to it.`
-  const { quorum, service, report } = await checkService(deps, config)
-  const unread = log.done ? await checkLogReading(deps, config, report) : []
-  const headers = await checkHeaders(deps.reader, config)
-  if (unread.length > 0)
-    return [
-      chain,
-      log,
-      ...moved,
-      ...unread,
-      ...headers,
-      ...checkProviders(deps.reader, config),
-      running,
-    ]
-  // Below the threshold no share can be confirmed, so the checks would wrongly report a missing
-  // one.
-  const joining = await checkJoin(deps, keys, {
-    withShares: !quorum.some(hasFailed),
-    publicUrl: config.listen.publicUrl,
-  })
-  const members = await readMembers(deps, await deps.reader.latestBlock())
+  return running
+}
+
+/** @param isRegistered - At the newest block, which may not be final. */
+function adviseOnRegistration(keys: OperatorKeys, isRegistered: boolean): string {
   const { operator } = keys.signer
-  for (const step of joining.filter(({ next }) => next === REGISTER))
-    if (members.includes(operator))
-      step.next = 'Wait: the registration counts once its block is final.'
-    else if (lowerHex(keys.account.address) !== operator)
-      step.next = `On the machine that has the key of the account ${operator}, run \`${REGISTER}\` with --key-file. That account needs ETH too.`
-  const balance = await checkBalance(config, keys, members.length)
-  const dependencies = await checkDependencies(deps.reader, config, report)
-  const apps = await checkAppRegistry(deps.reader, config)
-  const allowed = members.includes(keys.signer.operator)
-    ? []
-    : await checkAllowlist(deps, keys.signer.operator)
-  return [
-    chain,
-    ...moved,
-    ...dependencies.first,
-    log,
-    ...apps,
-    ...(await checkHistory(deps.reader, config)),
-    ...headers,
-    balance,
-    running,
-    ...allowed,
-    ...quorum,
-    ...joining,
-    ...service,
-    ...(await checkCollateral(config)),
-    ...dependencies.last,
-  ]
+  if (isRegistered) return 'Wait: the registration counts once its block is final.'
+  if (lowerHex(keys.account.address) === operator) return REGISTER
+  return `On the machine that has the key of the account ${operator}, run \`${REGISTER}\` with --key-file. That account needs ETH too.`
 }
 
 async function attempt(text: string, work: () => Promise<unknown>): Promise<ChecklistItem> {

@@ -8,7 +8,7 @@ import type { MembershipDeps } from '../membership/deps.ts'
 import { countHolders } from '../membership/holders.ts'
 import type { ChecklistItem } from '../membership/membership.ts'
 import { assessBackup, describeOutage } from '../telemetry/dependencies.ts'
-import type { KeyReport, StatusReport } from '../telemetry/report.ts'
+import { findKeyReport, type KeyReport, type StatusReport } from '../telemetry/report.ts'
 import { checkTolerance } from './doctor-health.ts'
 import { describeRecovery, fetchReport, findReshareProblems } from './status-actions.ts'
 
@@ -22,60 +22,74 @@ export async function checkService(
     publicUrl === undefined
       ? undefined
       : await fetchReport(publicUrl.replace(/(?<!\/)\/+$/, '')).catch(refusalAsNothing())
+  const policy = checkPolicy(config, report)
+  if (report === undefined) return { quorum: [], service: policy }
+
+  const service = [...policy, ...checkProcess(config, report)]
+  const quorum = checkDatabase(report)
+
+  for (const keyDeps of [deps, ...(deps.tenants ?? [])]) {
+    const { delegation } = keyDeps.domain
+    const name = delegation === undefined ? 'master key' : `delegation key ${delegation.contract}`
+    const key = findKeyReport(report, delegation)
+    if (key === undefined) continue
+
+    service.push(...checkReshares(name, key))
+    if (key.epoch === null) continue
+    quorum.push(checkQuorum(name, key, await countHolders(keyDeps, key.members, key.epoch)))
+    service.push(...checkBackup(name, key))
+  }
+
+  for (const { operator, shows, isRefused } of report.machines)
+    if (isRefused) service.push(warn(`operator ${operator}: ${shows}: ATTESTATION REJECTED`))
+  service.push(...(await checkTolerance(deps, config, report)))
+  return { quorum, service, report }
+}
+
+function checkPolicy(config: KmsConfig, report: StatusReport | undefined): ChecklistItem[] {
   const refusal = whyAllRequestsAreRefused(config, Date.now() / 1000) ?? report?.refusesAll
   const allowed: ChecklistItem = {
     done: refusal === undefined,
     text: 'the attestation policy admits a guest image',
     next: `Every pod is refused, because ${refusal}. \`eigenx-tee kms apply\` adopts the guests of a network file.`,
   }
+
   const tdxMembers = report?.machines.flatMap((machine) => warnOfTdxMember(machine) ?? []) ?? []
   const warnings = [...(config.warnings ?? []), ...tdxMembers].map((text) => warn(text))
-  if (report === undefined) return { quorum: [], service: [allowed, ...warnings] }
+  return [allowed, ...warnings]
+}
+
+function checkProcess(config: KmsConfig, report: StatusReport): ChecklistItem[] {
   const fileHash = hashPolicy(publishPolicy(config))
-  const quorum: ChecklistItem[] = []
-  const service: ChecklistItem[] = [
-    allowed,
-    ...warnings,
-    {
-      done: report.status === 'ready',
-      text: 'the process is ready',
-      next: `It reports: ${report.reasons.join('; ')}.`,
-    },
-  ]
-  if ((report.policyHash ?? fileHash) !== fileHash)
-    service.push({
-      ...warn('the running process has another attestation policy than this configuration file'),
-      next: 'Send it SIGHUP, or check which file it reads.',
-    })
-  const outage = describeOutage(report)
-  if (report.replica !== null)
-    quorum.push({ done: outage === '', text: 'the database is available', next: outage })
-  for (const key of [deps, ...(deps.tenants ?? [])]) {
-    const { delegation } = key.domain
-    const own =
-      delegation === undefined
-        ? report
-        : report.platforms.find(
-            ({ chainId, contract }) =>
-              chainId === delegation.chainId && contract === delegation.contract,
-          )
-    const name = delegation === undefined ? 'master key' : `delegation key ${delegation.contract}`
-    for (const problem of own?.protocol ? findReshareProblems(own.protocol) : [])
-      service.push(warn(`reshares of the ${name}: ${problem}`))
-    if (own === undefined || own.epoch === null) continue
-    quorum.push(checkQuorum(name, own, await countHolders(key, own.members, own.epoch)))
-    const { state, summary, action } = assessBackup(own)
-    if (own.backup !== undefined)
-      service.push({
-        done: state === 'ok',
-        optional: !own.backup.automatic,
-        text: `backup of the ${name}: ${summary}`,
-        next: action,
-      })
+  const ready: ChecklistItem = {
+    done: report.status === 'ready',
+    text: 'the process is ready',
+    next: `It reports: ${report.reasons.join('; ')}.`,
   }
-  for (const { operator, shows, isRefused } of report.machines)
-    if (isRefused) service.push(warn(`operator ${operator}: ${shows}: ATTESTATION REJECTED`))
-  return { quorum, service: [...service, ...(await checkTolerance(deps, config, report))], report }
+  if ((report.policyHash ?? fileHash) === fileHash) return [ready]
+
+  const outdated = warn(
+    'the running process has another attestation policy than this configuration file',
+  )
+  return [ready, { ...outdated, next: 'Send it SIGHUP, or check which file it reads.' }]
+}
+
+function checkDatabase(report: StatusReport): ChecklistItem[] {
+  const outage = describeOutage(report)
+  if (report.replica === null) return []
+  return [{ done: outage === '', text: 'the database is available', next: outage }]
+}
+
+function checkReshares(name: string, { protocol }: KeyReport): ChecklistItem[] {
+  const problems = protocol ? findReshareProblems(protocol) : []
+  return problems.map((problem) => warn(`reshares of the ${name}: ${problem}`))
+}
+
+function checkBackup(name: string, key: KeyReport): ChecklistItem[] {
+  const { state, summary, action } = assessBackup(key)
+  if (key.backup === undefined) return []
+  const text = `backup of the ${name}: ${summary}`
+  return [{ done: state === 'ok', optional: !key.backup.automatic, text, next: action }]
 }
 
 const warn = (text: string): ChecklistItem => ({ done: false, optional: true, text, next: '' })

@@ -62,9 +62,9 @@ export async function restore(options: RestoreOptions): Promise<string> {
     const stores = [{ store, domain }, ...tenants]
     const { saved, skipped } = await readBackups([options.from], key, operator, stores)
     await restoreStores(stores, saved, key.how === 'identities' ? entropy() : undefined)
-    return forEachKey(config, stores, skipped, async (one, index) => {
-      const own = mergeSaved(one.domain, saved)
-      if (!saved.some((found) => found.domain === one.domain))
+    return forEachKey(config, stores, skipped, async (target, index) => {
+      const own = mergeSaved(target.domain, saved)
+      if (!saved.some((found) => found.domain === target.domain))
         return { ok: index > 0, text: 'Not restored: the backup has nothing of this key.' }
       const epochs = describeEpochs(own.shares.map(({ output }) => output.epoch))
       const restored = `Restored the encryption keys${own.imported ? ', the imported share' : ''} and the shares of ${epochs}.`
@@ -146,50 +146,74 @@ export async function recover(options: RecoverOptions): Promise<string> {
   const epoch = options.epoch === undefined ? undefined : Number(options.epoch)
   const config = await loadKmsConfig(options.config)
   const key = await readOpeningKey(options)
-  return withStores(
-    options.config,
-    async (masterStore, { operator, domain: masterDomain }, tenants) => {
-      const stores = [{ store: masterStore, domain: masterDomain }, ...tenants]
-      const { saved, skipped } = await readBackups(options.from, key, operator, stores)
-      return forEachKey(config, stores, skipped, async ({ store, domain }, index) => {
-        const own = mergeSaved(domain, saved)
-        const state = await readKeyState(config, index, own)
-        if (state === undefined)
-          return {
-            ok: index > 0 && own.shares.length === 0,
-            text: 'The epoch log has no key to recover. Use `kms restore`.',
-          }
-        if (state.latest === undefined)
-          return {
-            ok: false,
-            text: `NOT REQUESTED: ${explainGap(state.gap)} Then repeat this command.`,
-          }
-        const warning = state.gap ? `WARNING: ${explainGap(state.gap)} ` : ''
-        const latest = state.latest.output
-        if (state.holders >= latest.threshold && options.force !== true) {
-          if (!state.isRegistered)
-            return { ok: false, text: `WILL NOT SERVE: ${explainUnregistered(operator, state)}` }
-          if (!(await isInUse(store))) await restoreStores([{ store, domain }], saved, entropy())
-          return {
-            ok: true,
-            text: `No recovery is needed: ${state.holders} other members report a share. Start the operator.`,
-          }
-        }
-        const { writes, epochs } = await prepareRecovery(store, {
-          ...entropy(),
-          operator,
-          saved: own,
-          latest,
-          epoch,
-        })
-        await store.commit(writes)
-        return {
-          ok: true,
-          text: `${warning}Recovery requested after epoch ${latest.epoch}, offering ${describeEpochs(epochs)}. The key is not back yet: at least ${latest.threshold} members must offer a common epoch. Start the operator and follow \`kms status\`.`,
-        }
-      })
-    },
-  )
+
+  return withStores(options.config, async (store, { operator, domain }, tenants) => {
+    const stores = [{ store, domain }, ...tenants]
+    const { saved, skipped } = await readBackups(options.from, key, operator, stores)
+    const request = { operator, saved, epoch, isForced: options.force === true }
+    return forEachKey(config, stores, skipped, (target, index) =>
+      recoverKey(config, target, index, request),
+    )
+  })
+}
+
+type RecoveryRequest = {
+  operator: Address
+  saved: SavedKey[]
+  epoch: number | undefined
+  isForced: boolean
+}
+
+/**
+ * Offers the backed-up shares of one key for a recovery, unless enough members still hold theirs.
+ * @param index - 0 for the master key, then the `[[delegation]]` sections.
+ */
+async function recoverKey(
+  config: KmsConfig,
+  { store, domain }: DomainStore,
+  index: number,
+  { operator, saved, epoch, isForced }: RecoveryRequest,
+): Promise<Outcome> {
+  const backup = mergeSaved(domain, saved)
+  const state = await readKeyState(config, index, backup)
+  if (state === undefined)
+    return {
+      // A tenant's key may not have been generated yet.
+      ok: index > 0 && backup.shares.length === 0,
+      text: 'The epoch log has no key to recover. Use `kms restore`.',
+    }
+  if (state.latest === undefined)
+    return {
+      ok: false,
+      text: `NOT REQUESTED: ${explainGap(state.gap)} Then repeat this command.`,
+    }
+
+  const latest = state.latest.output
+  const isKeyAvailable = state.holders >= latest.threshold
+  if (isKeyAvailable && !isForced) {
+    if (!state.isRegistered)
+      return { ok: false, text: `WILL NOT SERVE: ${explainUnregistered(operator, state)}` }
+    if (!(await isInUse(store))) await restoreStores([{ store, domain }], saved, entropy())
+    return {
+      ok: true,
+      text: `No recovery is needed: ${state.holders} other members report a share. Start the operator.`,
+    }
+  }
+
+  const { writes, epochs } = await prepareRecovery(store, {
+    ...entropy(),
+    operator,
+    saved: backup,
+    latest,
+    epoch,
+  })
+  await store.commit(writes)
+
+  const warning = state.gap ? `WARNING: ${explainGap(state.gap)} ` : ''
+  return {
+    ok: true,
+    text: `${warning}Recovery requested after epoch ${latest.epoch}, offering ${describeEpochs(epochs)}. The key is not back yet: at least ${latest.threshold} members must offer a common epoch. Start the operator and follow \`kms status\`.`,
+  }
 }
 
 /** One key's failure does not stop the others. */

@@ -71,77 +71,97 @@ export async function fetchReport(
 }
 
 /** Rows without text are omitted. */
-type Rows = readonly (readonly [name: string, text: string | null | undefined])[]
+type Rows = readonly Row[]
+type Row = readonly [name: string, text: string | null | undefined]
+
+/** The dependencies that have no row of their own. */
+const LISTED_DEPENDENCIES = ['rpc', 'clock', 'store', 'collateral', 'offsite', 'members']
 
 function describeReport(report: StatusReport): string {
-  const { set, finality, protocol, money: funding, replica } = report
-  const tolerances = set
-    ? describeTolerances(set)
-    : ['not reported by this release: run `eigenx-tee network status`']
+  const { set, protocol } = report
+  const protocolRows: Rows =
+    protocol === null ? [['protocol', 'not started']] : describeProtocol(protocol)
   const rows: Rows = [
-    ...tolerances.map((summary) => ['tolerance', summary] as const),
-    ...(set?.guests ?? []).map((guest) => ['guest', describeGuest(guest)] as const),
+    ...describeSet(report),
     ['status', report.status === 'ready' ? 'ready' : `waiting: ${report.reasons.join('; ')}`],
-    ...(report.dependencies ?? [])
-      .filter(isProblem)
-      .map(
-        ({ state, name, summary, action }) =>
-          [state.toUpperCase(), `${name}: ${summary}. ${action}`] as const,
-      ),
+    ...describeProblems(report),
     ['operator', `${report.operator} on chain ${report.chainId}`],
     ['version', report.version],
     ['policy', report.refusesAll && `REFUSES EVERY POD: ${report.refusesAll}`],
     ['database', describeOutage(report)],
     ['key', describeKey(report)],
     ['backup', describeBackup(report)],
-    [
-      'chain',
-      finality === null
-        ? 'not read yet'
-        : `final block ${finality.block}, ${finality.lagSeconds} s old, read ${finality.seenSecondsAgo} s ago`,
-    ],
-    // The other dependencies have rows of their own, and all problems are listed above.
-    ...(report.dependencies ?? [])
-      .filter(
-        (one) =>
-          !isProblem(one) &&
-          ['rpc', 'clock', 'store', 'collateral', 'offsite', 'members'].includes(one.kind),
-      )
-      .map(({ state, name, summary }) => [state, `${name}: ${summary}`] as const),
+    ['chain', describeFinality(report)],
+    ...describeOtherDependencies(report),
     ['dealers', report.dealers.join(' ')],
-    ...(protocol === null ? [['protocol', 'not started'] as const] : describeProtocol(protocol)),
-    ...report.platforms.flatMap((tenant) => [
-      ['tenant', `${tenant.contract} on chain ${tenant.chainId}`] as const,
-      ['key', describeKey(tenant)] as const,
-      ['backup', describeBackup(tenant)] as const,
-      ...(tenant.protocol === null ? [] : describeProtocol(tenant.protocol)),
-    ]),
+    ...protocolRows,
+    ...report.platforms.flatMap(describeTenant),
     ...report.expiring.map(
-      ({ kind, name, expiresAt }) => ['expires', `${kind} ${name}: ${isoTime(expiresAt)}`] as const,
+      ({ kind, name, expiresAt }): Row => ['expires', `${kind} ${name}: ${isoTime(expiresAt)}`],
     ),
-    [
-      'account',
-      funding
-        ? `${describeFunding(funding)}${isBalanceLow(funding) ? ': LOW, add ETH for gas' : ''}`
-        : '',
-    ],
-    ...report.machines.map(
-      ({ operator, shows, isRefused }) =>
-        [
-          'machine',
-          `${operator}: ${shows}${isRefused ? ': ATTESTATION REJECTED, see epoch.attested' : ''}`,
-        ] as const,
-    ),
-    ['replica', replica?.isOurs ? 'leader' : replica && `follows ${replica.leader}`],
+    ['account', describeAccount(report)],
+    ...report.machines.map(describeMachine),
+    ['replica', describeReplica(report)],
     ['uptime', `${report.uptimeSeconds} s`],
   ]
+
+  const ownLines = rows.flatMap(([name, text]) => (text ? `${name.padEnd(9)} ${text}` : []))
+  const operatorLines = set ? describeOperators(set, describeRefusals(set)) : []
+  const sections = [ownLines, operatorLines].filter((lines) => lines.length > 0)
+  return sections.map((lines) => lines.join('\n')).join('\n\n')
+}
+
+function describeSet({ set }: StatusReport): Rows {
+  if (!set) return [['tolerance', 'not reported by this release: run `eigenx-tee network status`']]
+  const tolerances = describeTolerances(set).map((summary): Row => ['tolerance', summary])
+  const guests = (set.guests ?? []).map((guest): Row => ['guest', describeGuest(guest)])
+  return [...tolerances, ...guests]
+}
+
+function describeProblems({ dependencies = [] }: StatusReport): Rows {
+  return dependencies
+    .filter(isProblem)
+    .map(
+      ({ state, name, summary, action }): Row => [
+        state.toUpperCase(),
+        `${name}: ${summary}. ${action}`,
+      ],
+    )
+}
+
+function describeOtherDependencies({ dependencies = [] }: StatusReport): Rows {
+  return dependencies
+    .filter((dependency) => !isProblem(dependency) && LISTED_DEPENDENCIES.includes(dependency.kind))
+    .map(({ state, name, summary }): Row => [state, `${name}: ${summary}`])
+}
+
+function describeFinality({ finality }: StatusReport): string {
+  if (finality === null) return 'not read yet'
+  return `final block ${finality.block}, ${finality.lagSeconds} s old, read ${finality.seenSecondsAgo} s ago`
+}
+
+function describeTenant(tenant: StatusReport['platforms'][number]): Rows {
   return [
-    rows.flatMap(([name, text]) => (text ? `${name.padEnd(9)} ${text}` : [])),
-    set ? describeOperators(set, describeRefusals(set)) : [],
+    ['tenant', `${tenant.contract} on chain ${tenant.chainId}`],
+    ['key', describeKey(tenant)],
+    ['backup', describeBackup(tenant)],
+    ...(tenant.protocol === null ? [] : describeProtocol(tenant.protocol)),
   ]
-    .filter((lines) => lines.length > 0)
-    .map((lines) => lines.join('\n'))
-    .join('\n\n')
+}
+
+function describeAccount({ money: funding }: StatusReport): string {
+  if (!funding) return ''
+  return `${describeFunding(funding)}${isBalanceLow(funding) ? ': LOW, add ETH for gas' : ''}`
+}
+
+function describeMachine({ operator, shows, isRefused }: StatusReport['machines'][number]): Row {
+  const rejection = isRefused ? ': ATTESTATION REJECTED, see epoch.attested' : ''
+  return ['machine', `${operator}: ${shows}${rejection}`]
+}
+
+function describeReplica({ replica }: StatusReport): string {
+  if (!replica) return ''
+  return replica.isOurs ? 'leader' : `follows ${replica.leader}`
 }
 
 const describeKey = ({ keyVersion, ...key }: KeyReport): string =>

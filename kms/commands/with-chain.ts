@@ -13,6 +13,7 @@ import { MAX_BLOB_BYTES } from '../epoch/ports.ts'
 import type { OperatorReport } from '../membership/deps.ts'
 import type { OrderDeps } from '../membership/registration-order.ts'
 import { createPeerTransport, keyQuery } from '../peer/transport.ts'
+import { findKeyReport } from '../telemetry/report.ts'
 import { readOperator } from './read-operator.ts'
 import { fetchReport } from './status-actions.ts'
 
@@ -22,48 +23,46 @@ export async function withChain<T>(
 ): Promise<T> {
   const { rpcUrls, quorum, chainId, timeoutMs, finality } = config.chain
   const reader = createChainReader({ rpcUrls, quorum, chainId, timeoutMs, finality })
-  const { peerTimeoutMs } = config.limits
-  const depsOf = (tenant?: Pick<TenantConfig, 'chainId' | 'contract'>) => {
-    const domain = domainOf(config, tenant)
-    return {
-      domain,
-      reader,
-      sleep,
-      contracts: config.contracts,
-      membership: createMembershipPort(reader, config.contracts),
-      peers: createPeerTransport({ timeoutMs: peerTimeoutMs, domain }),
-      fetchOutput: async (peer: OperatorInfo) => {
-        const { status, body } = await readOperator({
-          url: `${peer.socket}/v2/output${keyQuery(domain)}`,
-          timeoutMs: peerTimeoutMs,
-          maxBytes: MAX_BLOB_BYTES,
-          peer: `operator ${peer.address}`,
-        })
-        return status === 200 ? body : undefined
-      },
-      fetchReport: async ({ socket }: OperatorInfo): Promise<OperatorReport> => {
-        const report = await fetchReport(socket, peerTimeoutMs)
-        if (tenant === undefined) return report
-        const { chainId, contract } = tenant
-        const isTenantKey = (key: (typeof report.platforms)[0]) =>
-          key.chainId === chainId && key.contract === contract
-        return (
-          report.platforms.find(isTenantKey) ?? {
-            outputHash: null,
-            shareHeld: false,
-            protocol: null,
-          }
-        )
-      },
-    }
-  }
+
   try {
     return await work({
-      ...depsOf(),
-      tenants: config.delegation.map(depsOf),
-      forDelegation: ({ chainId, contract }) => depsOf({ chainId, contract: contract as Address }),
+      ...keyDepsOf(config, reader),
+      tenants: config.delegation.map((tenant) => keyDepsOf(config, reader, tenant)),
+      forDelegation: ({ chainId, contract }) =>
+        keyDepsOf(config, reader, { chainId, contract: contract as Address }),
     })
   } finally {
     reader.close()
+  }
+}
+
+/** The clients for one key: a tenant's, or else the master key. */
+function keyDepsOf(
+  config: KmsConfig,
+  reader: ChainReader,
+  tenant?: Pick<TenantConfig, 'chainId' | 'contract'>,
+) {
+  const { peerTimeoutMs } = config.limits
+  const domain = domainOf(config, tenant)
+  return {
+    domain,
+    reader,
+    sleep,
+    contracts: config.contracts,
+    membership: createMembershipPort(reader, config.contracts),
+    peers: createPeerTransport({ timeoutMs: peerTimeoutMs, domain }),
+    fetchOutput: async (peer: OperatorInfo) => {
+      const { status, body } = await readOperator({
+        url: `${peer.socket}/v2/output${keyQuery(domain)}`,
+        timeoutMs: peerTimeoutMs,
+        maxBytes: MAX_BLOB_BYTES,
+        peer: `operator ${peer.address}`,
+      })
+      return status === 200 ? body : undefined
+    },
+    fetchReport: async ({ socket }: OperatorInfo): Promise<OperatorReport> => {
+      const report = await fetchReport(socket, peerTimeoutMs)
+      return findKeyReport(report, tenant) ?? { outputHash: null, shareHeld: false, protocol: null }
+    },
   }
 }
