@@ -30,47 +30,30 @@ const KEY_SETTING = /^(signing_|transaction_key|web3signer_)/
  */
 export function settingsOf(given: ServerOptions, base: Document, folder: string): Settings {
   refuseUnsupported(given, base)
-  const addressOf = (name: Name & `${string}-address`) => {
-    const text = given[name]
-    return text ? parseAddress(name, text) : undefined
-  }
   const required = {
-    'operator-address': addressOf('operator-address') ?? base.operator?.address,
+    'operator-address': addressOf(given, 'operator-address') ?? base.operator?.address,
     'chain-id': given['chain-id'] ?? base.chain?.chain_id,
-    'avs-address': addressOf('avs-address') ?? base.contracts?.avs,
+    'avs-address': addressOf(given, 'avs-address') ?? base.contracts?.avs,
   }
   requireFlags(required, ['operator-address', 'chain-id', 'avs-address'])
+
   const address = parseAddress('operator-address', String(required['operator-address']))
   const signing = signingOf(given, address, folder)
-  const configured = Object.entries(base.operator ?? {})
-  if (signing === undefined && !configured.some(([name]) => KEY_SETTING.test(name)))
-    throw usage(
-      'No signing key: pass --ecdsa-private-key, --bn254-private-key or --use-remote-signer',
-    )
-  const kept = configured.filter(([name]) => signing === undefined || !KEY_SETTING.test(name))
+  const operator = { ...operatorOf(base.operator ?? {}, signing?.section), address }
   const attestation = attestationOf(given, base.attestation ?? {})
+
   const { 'rpc-url': rpcUrl, 'app-allowlist': allowlist } = given
+  // In each section, a flag overrides the file, and the file overrides the default.
   const document = {
     ...base,
-    operator: { ...Object.fromEntries(kept), ...signing?.section, address },
+    operator,
     listen: merge({ host: '0.0.0.0' }, base.listen, { host: given.host, port: given.port }),
     chain: merge({ rpc_urls: ['http://localhost:8545'] }, base.chain, {
       chain_id: required['chain-id'],
       // The flag adds a provider: it must not reduce a configured quorum to one.
       rpc_urls: rpcUrl && [...new Set([rpcUrl, ...listOf(base.chain?.rpc_urls)])],
     }),
-    contracts: merge(
-      { operator_set_id: 0, epoch_log: EPOCH_LOG, app_controller: zeroAddress },
-      base.contracts,
-      {
-        avs: required['avs-address'],
-        operator_set_id: given['operator-set-id'],
-        app_controller: addressOf('app-controller-address'),
-        epoch_log: addressOf('epoch-log-address'),
-        allocation_manager: addressOf('allocation-manager-address'),
-        key_registrar: addressOf('key-registrar-address'),
-      },
-    ),
+    contracts: contractsOf(given, base.contracts, required['avs-address']),
     store: base.store ?? {
       path: join(folder, 'operator.db'),
       key_file: resolve(given['store-key-file'] || join(folder, 'store.key')),
@@ -82,6 +65,35 @@ export function settingsOf(given: ServerOptions, base: Document, folder: string)
     log: merge(base.log, { level: given.verbose ? 'debug' : undefined }),
   }
   return { document, keys: signing?.keys ?? {}, warnings: warningsOf(given, base, document) }
+}
+
+function addressOf(given: ServerOptions, flag: Name & `${string}-address`): string | undefined {
+  const text = given[flag]
+  return text ? parseAddress(flag, text) : undefined
+}
+
+/** Keys that the flags give replace all key settings of the file. */
+function operatorOf(base: Section, keySettings: Section | undefined): Section {
+  if (keySettings !== undefined) {
+    const otherSettings = Object.entries(base).filter(([name]) => !KEY_SETTING.test(name))
+    return { ...Object.fromEntries(otherSettings), ...keySettings }
+  }
+  if (Object.keys(base).some((name) => KEY_SETTING.test(name))) return base
+  throw usage(
+    'No signing key: pass --ecdsa-private-key, --bn254-private-key or --use-remote-signer',
+  )
+}
+
+function contractsOf(given: ServerOptions, base: Section | undefined, avs: unknown): Section {
+  const defaults = { operator_set_id: 0, epoch_log: EPOCH_LOG, app_controller: zeroAddress }
+  return merge(defaults, base, {
+    avs,
+    operator_set_id: given['operator-set-id'],
+    app_controller: addressOf(given, 'app-controller-address'),
+    epoch_log: addressOf(given, 'epoch-log-address'),
+    allocation_manager: addressOf(given, 'allocation-manager-address'),
+    key_registrar: addressOf(given, 'key-registrar-address'),
+  })
 }
 
 function refuseUnsupported(given: ServerOptions, base: Document): void {
