@@ -113,11 +113,35 @@ const clamp = (value: number, low: number, high: number) => Math.min(high, Math.
 
 export function checkConsistency(config: KmsConfig): void {
   checkKeys(config.operator)
+  checkRpcQuorum(config)
+  checkMethods(config)
+  checkStorage(config)
+  checkPlatformInfo(config)
+  checkParavisors(config)
+  checkCloudTpmImages(config)
+
+  for (const [name, value] of Object.entries(config.development))
+    if (value !== undefined) requireDevnet(config, `development.${snakeCase(name)}`)
+
+  const tenants = config.delegation.map(({ chainId, contract }) => `${chainId}/${contract}`)
+  if (new Set(tenants).size < tenants.length)
+    throw refuse('delegation.contract', 'two sections name the same one')
+
+  const { members } = config.epoch
+  if (members.length > 0 && !members.includes(config.operator.address))
+    throw refuse('epoch.members', 'this operator is not among them')
+}
+
+function checkRpcQuorum(config: KmsConfig): void {
   const providers = config.chain.rpcUrls.length
   if (config.chain.quorum > providers || 2 * config.chain.quorum <= providers)
     throw refuse('chain.quorum', `more than half and at most all of the ${providers} rpc_urls`)
+}
+
+function checkMethods(config: KmsConfig): void {
   if (config.routes.ecdsaLegacy && !config.attestation.methods.includes('ecdsa'))
     throw refuse('routes.ecdsa_legacy', 'the method ecdsa is not enabled')
+
   for (const method of ['gcp', 'intel'] as const) {
     if (!config.attestation.methods.includes(method)) continue
     if (config.attestation[method] === undefined)
@@ -128,18 +152,28 @@ export function checkConsistency(config: KmsConfig): void {
         `${method} needs store.path: two replicas could accept one token at once`,
       )
   }
+}
+
+function checkStorage(config: KmsConfig): void {
   if (config.attestation.requireCrl && config.attestation.crlDir === undefined)
     throw refuse('attestation.require_crl', 'crl_dir must be given')
+
   const { path, url } = config.store
   if ((path === undefined) === (url === undefined))
     throw refuse('store.path', 'either path or url must be given')
+
   const { crlDir, tdx } = config.attestation
   if (config.collateral.refreshHours > 0 && crlDir === undefined && tdx.collateralDir === undefined)
     throw refuse('collateral.refresh_hours', 'attestation names no folder for what is fetched')
+}
+
+function checkPlatformInfo(config: KmsConfig): void {
   const { required, refused } = config.attestation.platformInfo
   if (required.some((bit) => refused.includes(bit)))
     throw refuse('attestation.platform_info.refused', 'a bit cannot be required and refused')
-  checkParavisors(config)
+}
+
+function checkCloudTpmImages(config: KmsConfig): void {
   for (const method of config.attestation.methods.filter(usesCloudTpm)) {
     const { section } = PLATFORMS[method].cloudTpm
     if (config.attestation[section].images.length === 0)
@@ -148,14 +182,6 @@ export function checkConsistency(config: KmsConfig): void {
         `${method} is enabled, so it must be given`,
       )
   }
-  for (const [name, value] of Object.entries(config.development))
-    if (value !== undefined) requireDevnet(config, `development.${snakeCase(name)}`)
-  const tenants = config.delegation.map(({ chainId, contract }) => `${chainId}/${contract}`)
-  if (new Set(tenants).size < tenants.length)
-    throw refuse('delegation.contract', 'two sections name the same one')
-  const { members } = config.epoch
-  if (members.length > 0 && !members.includes(config.operator.address))
-    throw refuse('epoch.members', 'this operator is not among them')
 }
 
 function checkKeys(operator: KmsConfig['operator']): void {
