@@ -41,47 +41,25 @@ const EPOCH_DIGITS = 10
 const OFFSITE_STAMP = 'offsite.stamp'
 
 /** A failure is reported and retried. It never stops the operator. */
-export async function startBackups({
-  store,
-  owner,
-  settings,
-  pollMs,
-  log,
-}: BackupInput): Promise<BackupService> {
+export async function startBackups(input: BackupInput): Promise<BackupService> {
+  const { settings, pollMs } = input
   const facts: BackupFacts = {
     automatic: settings !== undefined,
     newest: undefined,
     error: undefined,
   }
-  const attempt = async (): Promise<void> => {
-    const stamp =
-      settings && (await stat(join(settings.path, OFFSITE_STAMP)).catch(() => undefined))
-    // A stamp that disappears must not silence the alert.
-    if (stamp !== undefined) facts.copiedAtMs = stamp.mtimeMs
-    try {
-      if (settings === undefined || facts.newest === undefined)
-        facts.newest = await newestBackup(store)
-      const note = settings && (await writeBackup(store, owner, settings))
-      if (note !== undefined && note.epoch !== facts.newest?.epoch) {
-        await recordBackup(store, note)
-        facts.newest = note
-        log.info({ event: 'backup', epoch: note.epoch }, 'key share backed up')
-      }
-      facts.error = undefined
-    } catch (error) {
-      if (settings === undefined) return
-      const code = errorCode(error) ?? 'INTERNAL'
-      if (code !== facts.error) log.error({ event: 'backup', code }, 'backup failed')
-      facts.error = code
-    }
-  }
+  const poll = (): Promise<void> =>
+    settings === undefined ? noteManualBackup(input.store, facts) : backUp(input, settings, facts)
+
+  // Polls never overlap: a call during a poll joins it.
   let running: Promise<void> | undefined
   const run = (): Promise<void> => {
-    running ??= attempt().finally(() => {
+    running ??= poll().finally(() => {
       running = undefined
     })
     return running
   }
+
   await run()
   const timer = setInterval(run, settings === undefined ? MANUAL_POLL_MS : pollMs)
   return {
@@ -89,8 +67,43 @@ export async function startBackups({
     stop: async () => {
       clearInterval(timer)
       await running
+      // A share may have arrived since the last poll.
       if (settings !== undefined) await run()
     },
+  }
+}
+
+async function noteManualBackup(store: Store, facts: BackupFacts): Promise<void> {
+  try {
+    facts.newest = await newestBackup(store)
+  } catch {
+    // No backup has failed. The last known one stands until the store can be read again.
+  }
+}
+
+/** Makes one attempt, and writes its result into `facts`. */
+async function backUp(
+  { store, owner, log }: BackupInput,
+  settings: BackupSettings,
+  facts: BackupFacts,
+): Promise<void> {
+  const stamp = await stat(join(settings.path, OFFSITE_STAMP)).catch(() => undefined)
+  // A stamp that disappears must not silence the alert.
+  if (stamp !== undefined) facts.copiedAtMs = stamp.mtimeMs
+
+  try {
+    facts.newest ??= await newestBackup(store)
+    const note = await writeBackup(store, owner, settings)
+    if (note !== undefined && note.epoch !== facts.newest?.epoch) {
+      await recordBackup(store, note)
+      facts.newest = note
+      log.info({ event: 'backup', epoch: note.epoch }, 'key share backed up')
+    }
+    facts.error = undefined
+  } catch (error) {
+    const code = errorCode(error) ?? 'INTERNAL'
+    if (code !== facts.error) log.error({ event: 'backup', code }, 'backup failed')
+    facts.error = code
   }
 }
 
