@@ -27,6 +27,7 @@ import { createConcurrencyQuota } from './gate.ts'
 import {
   createForwardedWarning,
   createGuard,
+  type Guard,
   guardRoute,
   type RouteHandler,
   refuseMethod,
@@ -80,25 +81,55 @@ export type KmsAppDeps = {
 
 export type KmsApp = Hono<Env>
 
+type Guards = ReturnType<typeof createGuards>
+
+const GO_GET = { method: 'GET', maxBody: 0, style: 'go' } as const
+const OWN_GET = { method: 'GET', maxBody: 0, style: 'own' } as const
+const ownPost = (maxBody: number) => ({ method: 'POST', maxBody, style: 'own' }) as const
+
 export function createKmsApp(deps: KmsAppDeps): KmsApp {
-  const { operator, log, now, config, tenants = [] } = deps
-  const decision = {
-    quota: createConcurrencyQuota(config.limits.secrets.concurrent),
-    charge: (caller: string, requests: number): void => secrets.admission.charge(caller, requests),
+  const guards = createGuards(deps)
+  const decision: DecisionDeps = {
+    quota: createConcurrencyQuota(deps.config.limits.secrets.concurrent),
+    charge: (caller, requests) => guards.secrets.admission.charge(caller, requests),
     ...deps.decision,
   }
-  const { metrics, createSecretsHandler = secretsHandler } = deps
-  const { run } = deps.foreground ?? { run: (work) => work() }
-  const withPriority =
-    <C>(handle: RouteHandler<C>): RouteHandler<C> =>
-    (c, admitted) =>
-      run(() => handle(c, admitted))
+  const masterKey = masterKeyDepsOf(deps)
+  const allKeys = [masterKey, ...(deps.tenants ?? [])]
+
+  // Clients append `/secrets` to a registered URL that may end with a slash.
+  const app = new Hono<Env>({ getPath: (request) => getPath(request).replace(/^\/+/, '/') })
+  app.use(requestId)
+  // Public data: web pages of any origin may encrypt to the key and verify it.
+  for (const path of ['/pubkey', '/v2/info', '/v2/output', POLICY_PATH])
+    app.use(path, cors({ allowMethods: ['GET'] }))
+
+  addPubkeyAndSignRoutes(app, guards, deps)
+  addHealthRoutes(app, guards, deps)
+  addDiscoveryRoutes(app, guards, deps, masterKey)
+  addEpochRoutes(app, guards, deps, allKeys)
+  addReleaseRoutes(app, guards, deps)
+  addAuditRoutes(app, guards, deps)
+  addSecretsRoute(app, guards, deps, decision)
+  addDelegationRoutes(app, guards, deps, decision)
+
+  app.notFound((c) => send(c, plain(c, 404, '404 page not found')))
+  app.onError((thrown, c) => {
+    deps.log.error({ path: c.req.path, ...errorFields(thrown) }, 'unexpected error')
+    return send(c, refuse(c, asEigenxError(thrown)))
+  })
+  return app
+}
+
+/** Routes that share a guard share its rate limit and its slots. */
+function createGuards({ config, log, now, metrics }: KmsAppDeps) {
+  const { limits } = config
   const onForwarded = createForwardedWarning(log)
   const proxies = createProxies(config.listen.trustedProxies)
   const guardOf = (route: RouteClass, limit: AdmissionLimit) =>
     createGuard(
       {
-        limits: config.limits,
+        limits,
         proxies,
         log,
         now,
@@ -107,21 +138,26 @@ export function createKmsApp(deps: KmsAppDeps): KmsApp {
       },
       limit,
     )
-  const read = guardOf('read', config.limits.read)
-  const peer = guardOf('peer', config.limits.peer)
-  const secrets = guardOf('secrets', withBestEffort(config.limits.secrets))
+
   // A pod reads the view before it requests its key, so the view allows the same burst.
-  const burst = Math.max(config.limits.read.burst, config.limits.secrets.burst)
-  const view = guardOf('read', {
-    ...config.limits.read,
-    burst,
-    queuedBurst: config.limits.read.burst,
-  })
-  const appSign = guardOf('app_sign', config.limits.appSign)
-  const delegate = guardOf('delegate', config.limits.delegate)
+  const viewBurst = Math.max(limits.read.burst, limits.secrets.burst)
+  return {
+    read: guardOf('read', limits.read),
+    peer: guardOf('peer', limits.peer),
+    secrets: guardOf('secrets', withBestEffort(limits.secrets)),
+    view: guardOf('read', { ...limits.read, burst: viewBurst, queuedBurst: limits.read.burst }),
+    appSign: guardOf('app_sign', limits.appSign),
+    delegate: guardOf('delegate', limits.delegate),
+    // A separate limit: a peer that copies many releases must still get dealings and checkpoints.
+    copies: guardOf('read', limits.read),
+    // A low limit, since even an unauthenticated request causes RPC calls.
+    owners: guardOf('read', { perSecond: 1, burst: 20, concurrent: 8 }),
+  }
+}
+
+function masterKeyDepsOf({ operator, config, decision, peers, evidence }: KmsAppDeps): V2Deps {
   const { keys, settings } = decision
-  const { peers, evidence } = deps
-  const v2 = {
+  return {
     operator,
     keys,
     peers,
@@ -132,36 +168,33 @@ export function createKmsApp(deps: KmsAppDeps): KmsApp {
     servesAppSign: config.routes.appSign,
     publicUrl: config.listen.publicUrl,
   }
-  const allKeys = [v2, ...tenants]
+}
 
-  const GO_GET = { method: 'GET', maxBody: 0, style: 'go' } as const
-  const OWN_GET = { method: 'GET', maxBody: 0, style: 'own' } as const
-  const ownPost = (maxBody: number) => ({ method: 'POST', maxBody, style: 'own' }) as const
-  // Clients append `/secrets` to a registered URL that may end with a slash.
-  const app = new Hono<Env>({ getPath: (request) => getPath(request).replace(/^\/+/, '/') })
-  app.use(requestId)
-  // Public data: web pages of any origin may encrypt to the key and verify it.
-  for (const path of ['/pubkey', '/v2/info', '/v2/output', POLICY_PATH])
-    app.use(path, cors({ allowMethods: ['GET'] }))
+/** The epoch protocol yields the CPU while this handler runs. */
+function withPriority<C>({ foreground }: KmsAppDeps, handle: RouteHandler<C>): RouteHandler<C> {
+  if (foreground === undefined) return handle
+  return (c, admitted) => foreground.run(() => handle(c, admitted))
+}
+
+function addPubkeyAndSignRoutes(app: KmsApp, { read, appSign }: Guards, deps: KmsAppDeps): void {
+  const { operator, config, audit, now, metrics } = deps
+  const { keys, settings } = deps.decision
   app.all('/pubkey', guardRoute(read, GO_GET, pubkeyHandler({ operator, keys })))
-  app.all(
-    '/app/sign',
-    guardRoute(
-      appSign,
-      { method: 'POST', maxBody: MAX_APP_SIGN_BODY, style: 'go' },
-      withPriority(
-        appSignHandler({
-          operator,
-          keys,
-          audit: deps.audit,
-          now,
-          metrics,
-          enabled: config.routes.appSign,
-          allowedApps: settings.allowedApps,
-        }),
-      ),
-    ),
-  )
+
+  const sign = appSignHandler({
+    operator,
+    keys,
+    audit,
+    now,
+    metrics,
+    enabled: config.routes.appSign,
+    allowedApps: settings.allowedApps,
+  })
+  const options = { method: 'POST', maxBody: MAX_APP_SIGN_BODY, style: 'go' } as const
+  app.all('/app/sign', guardRoute(appSign, options, withPriority(deps, sign)))
+}
+
+function addHealthRoutes(app: KmsApp, { read }: Guards, { status, config }: KmsAppDeps): void {
   // Not rate limited: an overloaded operator must still pass its liveness probe.
   app.all('/health/live', (c) =>
     send(
@@ -169,58 +202,72 @@ export function createKmsApp(deps: KmsAppDeps): KmsApp {
       ['GET', 'HEAD'].includes(c.req.raw.method) ? plain(c, 200, 'live') : refuseMethod(c, 'GET'),
     ),
   )
-  const health = healthHandler({ status: deps.status, listen: config.listen, proxies })
+
+  const health = healthHandler({ status, listen: config.listen, proxies: read.proxies })
   // `/health` is the deprecated name.
   for (const path of ['/health/ready', '/health']) app.all(path, guardRoute(read, OWN_GET, health))
+}
+
+function addDiscoveryRoutes(
+  app: KmsApp,
+  { read, view }: Guards,
+  deps: KmsAppDeps,
+  masterKey: V2Deps,
+): void {
+  const { operator, policy, operatorSet } = deps
+  const { keys } = deps.decision
+
   app.all(
     '/openapi.json',
     guardRoute(read, OWN_GET, async (c) => json(c, (await import('./api.ts')).OPENAPI_TEXT)),
   )
-  app.all('/v2/info', guardRoute(read, OWN_GET, infoHandler(v2)))
-  if (deps.policy !== undefined)
-    app.all(POLICY_PATH, guardRoute(read, OWN_GET, policyHandler(operator, deps.policy)))
-  app.all(
-    VIEW_PATH,
-    guardRoute(view, OWN_GET, viewHandler({ keys, operatorSet: deps.operatorSet })),
-  )
-  app.all('/v2/output', guardRoute(read, OWN_GET, routeByKey(allKeys, outputHandler)))
-  app.all(`${PEER_PATHS.blob}/:hash`, guardRoute(read, OWN_GET, routeByKey(allKeys, blobHandler)))
-  app.all(PEER_PATHS.checkpoint, guardRoute(read, OWN_GET, routeByKey(allKeys, checkpointHandler)))
-  app.all(
-    PEER_PATHS.encryptionKey,
-    guardRoute(peer, OWN_GET, routeByKey(allKeys, encryptionKeyHandler)),
-  )
-  app.all(
-    `${PEER_PATHS.evidence}/:operator`,
-    guardRoute(peer, OWN_GET, routeByKey(allKeys, evidenceHandler)),
-  )
-  app.all(
-    PEER_PATHS.messages,
-    guardRoute(
-      peer,
-      ownPost(MAX_MESSAGE_BYTES),
-      routeByKey(allKeys, (key) => messageHandler(key, config.limits.callers, now)),
-    ),
-  )
-  // A separate limit: a peer that copies many releases must still get dealings and checkpoints.
-  const copies = guardOf('read', config.limits.read)
-  app.all(RELEASES_PATH, guardRoute(copies, OWN_GET, releaseListHandler(deps.releases)))
-  app.all(
-    `${RELEASES_PATH}/:app/:block`,
-    guardRoute(copies, OWN_GET, releaseHandler(deps.releases)),
-  )
-  const audited = {
-    operator,
-    domain: settings.domain,
-    audit: deps.audit,
-    chain: decision.chain,
-    now,
-  }
-  app.all('/v2/audit-heads/:operator', guardRoute(read, OWN_GET, auditHeadsHandler(audited)))
-  // A low limit, since even an unauthenticated request causes RPC calls.
-  const owners = guardOf('read', { perSecond: 1, burst: 20, concurrent: 8 })
-  app.all('/v2/grants', guardRoute(owners, ownPost(MAX_GRANTS_BODY), grantsHandler(audited)))
-  const delegations = createDelegations({ operator, tenants, decision, now })
+  app.all('/v2/info', guardRoute(read, OWN_GET, infoHandler(masterKey)))
+  if (policy !== undefined)
+    app.all(POLICY_PATH, guardRoute(read, OWN_GET, policyHandler(operator, policy)))
+  app.all(VIEW_PATH, guardRoute(view, OWN_GET, viewHandler({ keys, operatorSet })))
+}
+
+/** Each of these routes serves the master key and every tenant's key. */
+function addEpochRoutes(
+  app: KmsApp,
+  { read, peer }: Guards,
+  { config, now }: KmsAppDeps,
+  keys: readonly KeyRoutes[],
+): void {
+  const addGet = (path: string, guard: Guard, handlerOf: (key: KeyRoutes) => RouteHandler) =>
+    app.all(path, guardRoute(guard, OWN_GET, routeByKey(keys, handlerOf)))
+
+  addGet('/v2/output', read, outputHandler)
+  addGet(`${PEER_PATHS.blob}/:hash`, read, blobHandler)
+  addGet(PEER_PATHS.checkpoint, read, checkpointHandler)
+  addGet(PEER_PATHS.encryptionKey, peer, encryptionKeyHandler)
+  addGet(`${PEER_PATHS.evidence}/:operator`, peer, evidenceHandler)
+
+  const receive = routeByKey(keys, (key) => messageHandler(key, config.limits.callers, now))
+  app.all(PEER_PATHS.messages, guardRoute(peer, ownPost(MAX_MESSAGE_BYTES), receive))
+}
+
+function addReleaseRoutes(app: KmsApp, { copies }: Guards, { releases }: KmsAppDeps): void {
+  app.all(RELEASES_PATH, guardRoute(copies, OWN_GET, releaseListHandler(releases)))
+  app.all(`${RELEASES_PATH}/:app/:block`, guardRoute(copies, OWN_GET, releaseHandler(releases)))
+}
+
+function addAuditRoutes(app: KmsApp, { read, owners }: Guards, deps: KmsAppDeps): void {
+  const { operator, audit, now } = deps
+  const { settings, chain } = deps.decision
+  const auditDeps = { operator, domain: settings.domain, audit, chain, now }
+
+  app.all('/v2/audit-heads/:operator', guardRoute(read, OWN_GET, auditHeadsHandler(auditDeps)))
+  app.all('/v2/grants', guardRoute(owners, ownPost(MAX_GRANTS_BODY), grantsHandler(auditDeps)))
+}
+
+function addSecretsRoute(
+  app: KmsApp,
+  guards: Guards,
+  deps: KmsAppDeps,
+  decision: DecisionDeps,
+): void {
+  const { operator, config, log, now, metrics, createSecretsHandler = secretsHandler } = deps
   const secretsDeps: SecretsDeps = {
     operator,
     decision,
@@ -234,37 +281,37 @@ export function createKmsApp(deps: KmsAppDeps): KmsApp {
     },
     onRefused: (code) => metrics?.refusedEarly('secrets', code),
   }
+
+  const decide = withPriority(deps, createSecretsHandler(secretsDeps))
   app.all(
     '/secrets',
     guardRoute(
-      secrets,
+      guards.secrets,
       { method: 'POST', maxBody: MAX_SECRETS_BODY, style: 'go', backpressure: true },
-      withProbes(operator, withPriority(createSecretsHandler(secretsDeps)), settings.allowedApps),
+      withProbes(operator, decide, decision.settings.allowedApps),
     ),
   )
-  app.all(
-    DELEGATE_PATH,
-    guardRoute(
-      delegate,
-      { ...ownPost(MAX_DELEGATE_BODY), backpressure: true },
-      withProbes(
-        operator,
-        withPriority(delegateHandler({ ...audited, ...config.limits, delegations, metrics })),
-      ),
-    ),
+}
+
+function addDelegationRoutes(
+  app: KmsApp,
+  guards: Guards,
+  deps: KmsAppDeps,
+  decision: DecisionDeps,
+): void {
+  const { operator, audit, now, metrics, tenants = [] } = deps
+  const { callers } = deps.config.limits
+  const delegations = createDelegations({ operator, tenants, decision, now })
+
+  const delegate = withPriority(
+    deps,
+    delegateHandler({ callers, delegations, audit, metrics, now }),
   )
-  app.all(
-    SESSION_PATH,
-    guardRoute(
-      secrets,
-      { ...ownPost(MAX_SECRETS_BODY), backpressure: true },
-      withPriority(sessionHandler({ delegations })),
-    ),
-  )
-  app.notFound((c) => send(c, plain(c, 404, '404 page not found')))
-  app.onError((thrown, c) => {
-    log.error({ path: c.req.path, ...errorFields(thrown) }, 'unexpected error')
-    return send(c, refuse(c, asEigenxError(thrown)))
-  })
-  return app
+  const delegatePost = { ...ownPost(MAX_DELEGATE_BODY), backpressure: true } as const
+  app.all(DELEGATE_PATH, guardRoute(guards.delegate, delegatePost, withProbes(operator, delegate)))
+
+  // Opening a session verifies evidence, so it shares the limits of `/secrets`.
+  const openSession = withPriority(deps, sessionHandler({ delegations }))
+  const sessionPost = { ...ownPost(MAX_SECRETS_BODY), backpressure: true } as const
+  app.all(SESSION_PATH, guardRoute(guards.secrets, sessionPost, openSession))
 }

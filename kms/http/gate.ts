@@ -59,78 +59,113 @@ export type Gate = {
  * @param clock - Milliseconds.
  */
 export function createGate(limit: number, clock: () => number): Gate {
-  const key = randomBytes(32).toString('hex')
+  const tickets = createTickets()
   const running = createCounts()
-  const used = new Set<number>()
-  let issued = 0
+  /** The queue's last position. */
+  let tail = 0
+  /** Tickets up to this position are due. */
+  let head = 0
   /** The last position issued because all slots were taken, not because of a client's own quota. */
   let lastQueued = 0
-  let head = 0
   let paceMs = INITIAL_PACE_MS
-  let endedMs = clock()
+  let advancedAtMs = clock()
   let resumeAtMs = 0
+
+  /** While the operator is idle the queue advances by the clock, past holders who did not return. */
+  const skipNoShows = (): void => {
+    if (running.total() > 0) return
+    const nowMs = clock()
+    head = Math.min(tail, head + Math.max(0, nowMs - advancedAtMs) / paceMs)
+    advancedAtMs = nowMs
+  }
+
+  const shed: Gate['shed'] = (caller, position) => {
+    skipNoShows()
+
+    const isDue = position !== undefined && position <= head
+    const areOthersQueued = head < lastQueued
+    const usableSlots = areOthersQueued && !isDue ? limit / 2 : limit
+    const isFull = running.total() >= usableSlots
+    const isWithinQuota = isDue || running.of(caller) < maxSlotsPerClient(limit)
+    // Several requests can present one ticket before the first of them takes its slot.
+    const isSpent = position !== undefined && tickets.isSpent(position)
+    if (!isSpent && !isFull && isWithinQuota) return undefined
+
+    const assigned = position ?? ++tail
+    if (isFull) lastQueued = Math.max(lastQueued, assigned)
+    const seconds = Math.ceil((RETRY_FRACTION * (assigned - head) * paceMs) / 1000)
+    return {
+      retryAfterSeconds: clamp(seconds, 1, MAX_RETRY_AFTER_SECONDS),
+      ticket: tickets.issue(caller, assigned),
+    }
+  }
+
+  const enter: Gate['enter'] = (caller, position) => {
+    skipNoShows()
+    if (position !== undefined) tickets.spend(position)
+    tickets.forgetExpired(head)
+    running.add(caller, 1)
+    return () => leave(caller)
+  }
+
+  const leave = (caller: string): void => {
+    running.add(caller, -1)
+
+    const nowMs = clock()
+    // Clamped, so that a clock step does not distort the pace.
+    const intervalMs = clamp(nowMs - advancedAtMs, 1, 1000)
+    paceMs += (intervalMs - paceMs) / PACE_WINDOW
+    advancedAtMs = nowMs
+    head = Math.min(tail, head + 1)
+  }
+
+  const backpressureMs = (): number => {
+    const nowMs = clock()
+    const pauseMs = clamp(resumeAtMs - nowMs, 0, MAX_BACKPRESSURE_MS)
+    resumeAtMs = nowMs + pauseMs + paceMs / MAX_SHED_PER_SERVED
+    return pauseMs
+  }
+
+  return {
+    positionOf: (caller, ticket) => tickets.verify(caller, ticket, head),
+    shed,
+    enter,
+    backpressureMs,
+  }
+}
+
+/** A ticket is `position.signature`. It is valid for one client, once. */
+function createTickets() {
+  const key = randomBytes(32).toString('hex')
+  const spent = new Set<number>()
 
   /** SHA-3 with a key prefix is a secure MAC. HMAC would cost more than the rest of shedding. */
   const sign = (position: number, caller: string) =>
     hash('sha3-256', `${key} ${position} ${caller}`, 'base64url')
-  /**
-   * While the operator is idle the queue advances by the clock, past holders who did not return.
-   */
-  const skipNoShows = () => {
-    if (running.total() > 0) return
-    const nowMs = clock()
-    head = Math.min(issued, head + Math.max(0, nowMs - endedMs) / paceMs)
-    endedMs = nowMs
-  }
+  const isCurrent = (position: number, head: number) => position > head - TICKET_WINDOW
+
   return {
-    positionOf: (caller, ticket) => {
+    issue: (caller: string, position: number): string => `${position}.${sign(position, caller)}`,
+    verify: (caller: string, ticket: string, head: number): number | undefined => {
       const [text = '', signature] = ticket.slice(0, 64).split('.')
       if (signature === undefined) return undefined
       const position = Number(text)
       const isOurs = equalBytes(utf8ToBytes(signature), utf8ToBytes(sign(position, caller)))
-      return isOurs && position > head - TICKET_WINDOW && !used.has(position) ? position : undefined
+      return isOurs && isCurrent(position, head) && !spent.has(position) ? position : undefined
     },
-    shed: (caller, position) => {
-      skipNoShows()
-      const isDue = position !== undefined && position <= head
-      // Several requests can present one ticket before the first of them takes its slot.
-      const isSpent = position !== undefined && used.has(position)
-      const isFull = running.total() >= (isDue || head >= lastQueued ? limit : limit / 2)
-      if (!isSpent && !isFull && (isDue || running.of(caller) < maxSlotsPerClient(limit)))
-        return undefined
-      const assigned = position ?? ++issued
-      if (isFull) lastQueued = Math.max(lastQueued, assigned)
-      const seconds = Math.ceil((RETRY_FRACTION * (assigned - head) * paceMs) / 1000)
-      return {
-        retryAfterSeconds: Math.min(MAX_RETRY_AFTER_SECONDS, Math.max(1, seconds)),
-        ticket: `${assigned}.${sign(assigned, caller)}`,
+    isSpent: (position: number): boolean => spent.has(position),
+    spend: (position: number): void => void spent.add(position),
+    forgetExpired: (head: number): void => {
+      for (const position of spent) {
+        if (isCurrent(position, head)) break
+        spent.delete(position)
       }
-    },
-    enter: (caller, position) => {
-      skipNoShows()
-      if (position !== undefined) used.add(position)
-      for (const old of used) {
-        if (old > head - TICKET_WINDOW) break
-        used.delete(old)
-      }
-      running.add(caller, 1)
-      return () => {
-        running.add(caller, -1)
-        const nowMs = clock()
-        // Clamped, so that a clock step does not distort the pace.
-        paceMs += (Math.min(1000, Math.max(1, nowMs - endedMs)) - paceMs) / PACE_WINDOW
-        endedMs = nowMs
-        head = Math.min(issued, head + 1)
-      }
-    },
-    backpressureMs: () => {
-      const nowMs = clock()
-      const pauseMs = Math.min(MAX_BACKPRESSURE_MS, Math.max(0, resumeAtMs - nowMs))
-      resumeAtMs = nowMs + pauseMs + paceMs / MAX_SHED_PER_SERVED
-      return pauseMs
     },
   }
 }
+
+const clamp = (value: number, low: number, high: number): number =>
+  Math.min(high, Math.max(low, value))
 
 /** Most of a route's slots, since many pods may share an address, but never all of several. */
 function maxSlotsPerClient(slots: number): number {

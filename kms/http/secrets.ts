@@ -84,20 +84,70 @@ export async function decideRequest(
   request: SecretsRequest,
 ): Promise<RouteResponse> {
   const requestId = c.get('requestId')
+  const recorder = createRecorder(deps, requestId, admitted, request)
+  const beforeStep = (step: Step): void => {
+    requireInTime(deps, admitted)
+    recorder.beginStep(step)
+  }
+  const auditGrant = (basis: DecisionBasis, keyVersion: number) =>
+    recorder.audit(basis, { verdict: 'granted', status: 200, keyVersion })
+
+  const decision = await authorizeSecrets(
+    { ...deps.decision, caller: admitted.caller },
+    request,
+    Math.floor(deps.now() / 1000),
+    beforeStep,
+    auditGrant,
+  )
+
+  if (decision.verdict === 'refused') {
+    const { step, error, checks, findings } = decision
+    const response = goResponseOf(error, step, request.attestationMethod)
+    const { code, shortMessage: reason } = error
+    await recorder.audit(decision, {
+      verdict: 'refused',
+      status: response.status,
+      step,
+      code,
+      reason,
+    })
+    if (isEigenxError(error, 'INTERNAL'))
+      deps.log.error({ requestId, ...errorFields(error.cause) }, 'a decision failed')
+    return refuseAsGo(c, error, response, { checks, findings })
+  }
+
+  const { extraData } = request
+  return json(c, encodeSecretsResponse({ ...decision.grant, extraData, operator: deps.operator }))
+}
+
+/** Times the steps of one decision, and appends its verdict to the audit log. */
+function createRecorder(
+  deps: SecretsDeps,
+  requestId: string,
+  admitted: AdmittedRequest,
+  request: SecretsRequest,
+) {
   const steps: StepTime[] = []
   let current: Step = 'parse'
   let sinceMs = deps.clock()
-  const endStep = (next: Step) => {
+
+  const beginStep = (next: Step) => {
     const nowMs = deps.clock()
     steps.push({ step: current, ms: nowMs - sinceMs })
     current = next
     sinceMs = nowMs
   }
-  const appendAuditRecord = (
+
+  const audit = (
     basis: DecisionBasis,
-    end: Pick<AuditedDecision, 'verdict' | 'status' | 'keyVersion' | 'step' | 'code' | 'reason'>,
+    outcome: Pick<
+      AuditedDecision,
+      'verdict' | 'status' | 'keyVersion' | 'step' | 'code' | 'reason'
+    >,
   ) => {
-    endStep(current)
+    // Records the time of the step that is still running.
+    beginStep(current)
+
     const { checks, findings, marks, binding, release, machine, generations } = basis
     const record: AuditedDecision = {
       requestId,
@@ -116,38 +166,12 @@ export async function decideRequest(
       generations,
       recipient: toHex(sha256(request.rsaPubkeyTmp)),
       durationMs: deps.now() - admitted.arrivedMs,
-      ...end,
+      ...outcome,
     }
     return deps.record(compactDecision(record), steps.splice(0), detailsOf(record))
   }
-  const decision = await authorizeSecrets(
-    { ...deps.decision, caller: admitted.caller },
-    request,
-    Math.floor(deps.now() / 1000),
-    (step) => {
-      requireInTime(deps, admitted)
-      endStep(step)
-    },
-    (basis, keyVersion) =>
-      appendAuditRecord(basis, { verdict: 'granted', status: 200, keyVersion }),
-  )
-  if (decision.verdict === 'refused') {
-    const { step, error, checks, findings } = decision
-    const response = goResponseOf(error, step, request.attestationMethod)
-    const { code, shortMessage: reason } = error
-    await appendAuditRecord(decision, {
-      verdict: 'refused',
-      status: response.status,
-      step,
-      code,
-      reason,
-    })
-    if (isEigenxError(error, 'INTERNAL'))
-      deps.log.error({ requestId, ...errorFields(error.cause) }, 'a decision failed')
-    return refuseAsGo(c, error, response, { checks, findings })
-  }
-  const { extraData } = request
-  return json(c, encodeSecretsResponse({ ...decision.grant, extraData, operator: deps.operator }))
+
+  return { beginStep, audit }
 }
 
 /**

@@ -44,11 +44,29 @@ export async function listen(
   options: ListenOptions,
 ): Promise<Listener> {
   const { limits } = options
+  const server = createLimitedServer(app, limits)
+
+  await new Promise<void>((resolve, reject) => {
+    server.once('error', () => reject(cannotBind(options)))
+    server.listen(options.port, options.host, resolve)
+  })
+
+  const bound = server.address()
+  if (bound === null || typeof bound === 'string') throw cannotBind(options)
+  const host = bound.family === 'IPv6' ? `[${bound.address}]` : bound.address
+  return {
+    url: `http://${host}:${bound.port}`,
+    close: () => closeGracefully(server, limits.shutdownMs),
+  }
+}
+
+function createLimitedServer(app: Pick<Hono<Env>, 'fetch'>, limits: KmsConfig['limits']): Server {
   const listener = getRequestListener(app.fetch, {
     overrideGlobalObjects: false,
     // HAProxy's health checks are HTTP/1.0 without a Host header.
     hostname: 'operator',
   })
+
   const server = createServer(
     {
       IncomingMessage: BoundedRequest,
@@ -66,33 +84,27 @@ export async function listen(
   )
   // `Expect: 100-continue` is left to the guard, so that a shed request's body is never sent.
   server.on('checkContinue', (...exchange) => server.emit('request', ...exchange))
+
   server.maxConnections = limits.connections
   evictIdleConnections(server, limits.connections)
   server.maxRequestsPerSocket = 1000
   // A client that does not read its response holds a socket no longer than this.
   server.timeout = limits.requestTimeoutMs + limits.bodyTimeoutMs
-  await new Promise<void>((resolve, reject) => {
-    server.once('error', () => reject(cannotBind(options)))
-    server.listen(options.port, options.host, resolve)
+  return server
+}
+
+function closeGracefully(server: Server, shutdownMs: number): Promise<void> {
+  return new Promise((resolve) => {
+    const deadline = setTimeout(() => server.closeAllConnections(), shutdownMs)
+    // A kept-alive connection becomes idle only after its last response has been sent.
+    const sweep = setInterval(() => server.closeIdleConnections(), 20)
+    server.close(() => {
+      clearTimeout(deadline)
+      clearInterval(sweep)
+      resolve()
+    })
+    server.closeIdleConnections()
   })
-  const bound = server.address()
-  if (bound === null || typeof bound === 'string') throw cannotBind(options)
-  const host = bound.family === 'IPv6' ? `[${bound.address}]` : bound.address
-  return {
-    url: `http://${host}:${bound.port}`,
-    close: () =>
-      new Promise((resolve) => {
-        const cut = setTimeout(() => server.closeAllConnections(), limits.shutdownMs)
-        // A kept-alive connection becomes idle only after its last response has been sent.
-        const sweep = setInterval(() => server.closeIdleConnections(), 20)
-        server.close(() => {
-          clearTimeout(cut)
-          clearInterval(sweep)
-          resolve()
-        })
-        server.closeIdleConnections()
-      }),
-  }
 }
 
 /**
