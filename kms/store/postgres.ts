@@ -24,6 +24,7 @@ import {
   createQueue,
   type Engine,
   guard,
+  type Queue,
   SCHEMA,
   STATEMENTS,
   storeOver,
@@ -64,6 +65,10 @@ const LEAD = `
   )
   SELECT * FROM ours
   UNION ALL SELECT term, leader, changes, FALSE FROM lease WHERE NOT EXISTS (SELECT FROM ours)`
+/** Violates `writer_leads` unless $1 is the lease's term and $2 its counter. Renews the lease. */
+const fenceStatement = (schema: string): string =>
+  `UPDATE lease SET writer = CASE changes WHEN $2 THEN $1 ELSE 0 END,
+    changes = changes + 1, ends = ${LEASE} RETURNING pg_notify('${schema}', '')`
 /** Bounded: anyone can send peer messages, and without a leader they would fill the disk. */
 const SEND = `
   WITH sent AS (
@@ -78,30 +83,27 @@ export async function openPostgresStore(input: PostgresStoreInput): Promise<Shar
   const set = toHex(domainSeparator(input.domain)).slice(2, 10)
   const schema = `eigenx_tee_${input.operator.slice(2).toLowerCase()}_${set}`
 
+  /** By the id of a forwarded message, who waits for the leader's response. */
   const awaiting = new Map<string, (response: string) => void>()
   let onNotify: Parameters<SharedStore['watch']>[0] = () => undefined
-  const { query, begin, end, close } = createConnection(input, schema, (notice) => {
+  const connection = createConnection(input, schema, (notice) => {
+    // A notice is empty after a commit, `mail` for a forwarded message, or `<id> <response>`.
     const [id = '', response] = notice.split(' ')
     if (response === undefined) onNotify(id === 'mail' ? id : 'commit')
     else awaiting.get(id)?.(response)
   })
+  const { query, begin, end, close } = connection
   const run: Engine['all'] = (statement, parameters) =>
     query(STATEMENTS[statement].replaceAll('?', '$'), parameters)
 
   /** The lease's commit counter as this process left it; -1 while it does not lead. */
   let changes = -1
   let isLeaderCommit = false
-  let highestTerm = 0
   const engineIn = (term: number): Engine => ({
     begin: async (writes) => {
       await begin()
       isLeaderCommit = writes.some(requiresLeader)
-      if (isLeaderCommit)
-        await query(
-          `UPDATE lease SET writer = CASE changes WHEN $2 THEN $1 ELSE 0 END,
-            changes = changes + 1, ends = ${LEASE} RETURNING pg_notify('${schema}', '')`,
-          [term, changes],
-        )
+      if (isLeaderCommit) await query(fenceStatement(schema), [term, changes])
     },
     commit: async () => {
       await end('COMMIT')
@@ -116,6 +118,17 @@ export async function openPostgresStore(input: PostgresStoreInput): Promise<Shar
 
   /** The term in which this process leads. */
   let ownTerm = 0
+  let highestTerm = 0
+  const lead: SharedStore['lead'] = (term) =>
+    inOrder(async () => {
+      const newCounter = randomInt(2 ** 30)
+      const [row] = await query(LEAD, [term, input.name, changes, highestTerm, newCounter])
+      const lease = leaseOf(row)
+      ownTerm = lease.isOurs ? lease.term : 0
+      changes = lease.isOurs ? lease.changes : -1
+      highestTerm = Math.max(highestTerm, lease.term)
+      return lease
+    })
   const resign = (term: number): Promise<void> =>
     inOrder(async () => {
       await query(
@@ -137,29 +150,31 @@ export async function openPostgresStore(input: PostgresStoreInput): Promise<Shar
   }
 
   return {
+    // No lease has term 0, so this store cannot make a leader's commit.
     ...storeIn(0),
     in: storeIn,
-    lead: (term) =>
-      inOrder(async () => {
-        const [row] = await query(LEAD, [
-          term,
-          input.name,
-          changes,
-          highestTerm,
-          randomInt(2 ** 30),
-        ])
-        const lease = leaseOf(row)
-        ownTerm = lease.isOurs ? lease.term : 0
-        changes = lease.isOurs ? lease.changes : -1
-        highestTerm = Math.max(highestTerm, lease.term)
-        return lease
-      }),
+    lead,
     resign,
     close: async () => {
       // Resign, so that the others need not wait for the lease to expire. Best effort.
       if (ownTerm > 0) await resign(ownTerm).catch(() => undefined)
       await inOrder(close)
     },
+    ...createMail(connection, inOrder, schema, awaiting),
+    watch: (callback) => {
+      onNotify = callback
+    },
+  }
+}
+
+/** Followers `forward` peer messages, and the leader responds in `serveForwarded`. */
+function createMail(
+  { query }: Connection,
+  inOrder: Queue,
+  schema: string,
+  awaiting: Map<string, (response: string) => void>,
+): Pick<SharedStore, 'forward' | 'serveForwarded'> {
+  return {
     forward: async (message) => {
       const id = randomUUID()
       const response = new Promise<string | undefined>((resolve) => {
@@ -179,9 +194,6 @@ export async function openPostgresStore(input: PostgresStoreInput): Promise<Shar
         const response = `${column(row, 'id')} ${await reply(message)}`
         await inOrder(() => query('SELECT pg_notify($1, $2)', [schema, response]))
       }
-    },
-    watch: (callback) => {
-      onNotify = callback
     },
   }
 }

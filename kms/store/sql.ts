@@ -102,41 +102,13 @@ export function createQueue(): Queue {
 }
 
 export function storeOver(engine: Engine, sealer: Sealer, inOrder: Queue): Store {
-  const apply = async (write: Write): Promise<void> => {
-    switch (write.type) {
-      case 'setHead':
-        await engine.run('setHead', [sealer.seal(['head'], write.head)])
-        return
-      case 'putSecret': {
-        const { kind, epoch, id } = write.name
-        const sealed = sealer.seal(sealedName(write.name), write.value)
-        await engine.run('putSecret', [kind, epoch, id, sealed])
-        return
-      }
-      case 'eraseSecret': {
-        const { kind, epoch, id } = write.name
-        await engine.run('eraseSecret', [kind, epoch, id])
-        return
-      }
-      case 'putBlob':
-        await engine.run('putBlob', [hashKey(blobHash(write.bytes)), write.bytes])
-        return
-      case 'deleteBlob':
-        await engine.run('deleteBlob', [hashKey(write.hash)])
-        return
-      case 'append':
-        await engine.run('append', [write.list, write.bytes])
-        return
-    }
-  }
-
   let isClosed = false
   const commit = async (writes: readonly Write[]): Promise<void> => {
     // A closed engine would still begin a transaction that never ends, and keep the file locked.
     if (isClosed) throw new Error('closed')
     try {
       await engine.begin(writes)
-      for (const write of writes) await apply(write)
+      for (const write of writes) await applyWrite(engine, sealer, write)
       const lists = writes.flatMap((write) => (write.type === 'append' ? [write.list] : []))
       for (const list of new Set(lists)) await engine.run('shorten', [list])
       await engine.commit()
@@ -181,6 +153,34 @@ export function storeOver(engine: Engine, sealer: Sealer, inOrder: Queue): Store
         isClosed = true
         return engine.close()
       }),
+  }
+}
+
+async function applyWrite(engine: Engine, sealer: Sealer, write: Write): Promise<void> {
+  switch (write.type) {
+    case 'setHead':
+      await engine.run('setHead', [sealer.seal(['head'], write.head)])
+      return
+    case 'putSecret': {
+      const { kind, epoch, id } = write.name
+      const sealed = sealer.seal(sealedName(write.name), write.value)
+      await engine.run('putSecret', [kind, epoch, id, sealed])
+      return
+    }
+    case 'eraseSecret': {
+      const { kind, epoch, id } = write.name
+      await engine.run('eraseSecret', [kind, epoch, id])
+      return
+    }
+    case 'putBlob':
+      await engine.run('putBlob', [hashKey(blobHash(write.bytes)), write.bytes])
+      return
+    case 'deleteBlob':
+      await engine.run('deleteBlob', [hashKey(write.hash)])
+      return
+    case 'append':
+      await engine.run('append', [write.list, write.bytes])
+      return
   }
 }
 
