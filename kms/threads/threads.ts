@@ -96,8 +96,9 @@ export type Threads = ReturnType<typeof createThreads>
 
 export function createThreads(input: ThreadsInput) {
   const { config, seen, log, now, file = FILE } = input
-  const { threads: count = usefulThreads(config.limits.secrets.concurrent) } = config.limits
+  const { threads: poolSize = usefulThreads(config.limits.secrets.concurrent) } = config.limits
   const reader = coalesceBlockReads(input.reader, now)
+
   const threads = new Set<Thread>()
   /** Frees the quota slots of a call. */
   const quotaReleases = new Map<number, () => void>()
@@ -105,16 +106,11 @@ export function createThreads(input: ThreadsInput) {
   let startedMs = Number.NEGATIVE_INFINITY
   let inProgress = 0
 
-  const ready = () => [...threads].filter(({ state }) => state === 'ready')
-  // A worker may exit while the message is on its way.
-  const sendCrls = ({ api }: Thread, lists: readonly SeenCrl[]) =>
-    void api.learn.asEvent(lists).catch(() => undefined)
+  const readyThreads = () => [...threads].filter(({ state }) => state === 'ready')
   const broadcast = (...lists: readonly SeenCrl[]) => {
-    for (const thread of ready()) sendCrls(thread, lists)
+    for (const thread of readyThreads()) sendCrls(thread, lists)
   }
-  const endIfDone = ({ state, working, worker }: Thread) => {
-    if (state === 'retired' && working === 0) void worker.terminate()
-  }
+
   const retire = () => {
     for (const thread of threads) {
       thread.state = 'retired'
@@ -122,22 +118,12 @@ export function createThreads(input: ThreadsInput) {
     }
   }
   const idleTimer = setTimeout(retire, IDLE_MS).unref()
+
   const start = (deps: SecretsDeps) => {
-    const worker = new Worker(file, {
-      workerData: { config },
-      env: {},
-      resourceLimits: { maxYoungGenerationSizeMb: YOUNG_MIB },
-    })
-    worker.unref()
+    const worker = spawnWorker(file, config)
     const main: MainThreadApi = {
       ...reader,
-      sign: (...args) => deps.decision.keys.sign(...args),
-      findVcek: async (...args) =>
-        deps.decision.findVcek?.(...args) ?? { reason: 'no VCEK source', isTemporary: false },
-      charge: (...args) => deps.decision.charge?.(...args),
-      record: deps.record,
-      onRefused: deps.onRefused,
-      log: (level, fields, text) => deps.log[level](fields, text),
+      ...forwardedCalls(deps),
       see: (list) => {
         seen.learn(list)
         broadcast(list)
@@ -152,22 +138,28 @@ export function createThreads(input: ThreadsInput) {
         sendCrls(thread, seen.all())
       },
     }
+
     const api = connect<WorkerApi, MainThreadApi>(worker, main)
     const thread: Thread = { worker, api, state: 'starting', working: 0 }
     threads.add(thread)
     worker.on('error', (error) => log.error(errorFields(error), 'a worker thread failed'))
     worker.once('exit', () => threads.delete(thread))
   }
+
   const startMissing = (deps: SecretsDeps) => {
     idleTimer.refresh()
     if (now() - startedMs < RESTART_MS) return
     startedMs = now()
-    while (threads.size < count) start(deps)
+    while (threads.size < poolSize) start(deps)
   }
+
+  /** @returns `undefined` if the main thread must handle the request. */
   const handleInWorker = async (c: RequestContext, { isGone: _, ...admitted }: AdmittedRequest) => {
-    const [thread] = ready().sort((a, b) => a.working - b.working)
+    const thread = leastBusy(readyThreads())
     if (thread === undefined) return undefined
-    const [requestId, accept] = [c.get('requestId'), c.req.header('accept') ?? '']
+
+    const requestId = c.get('requestId')
+    const accept = c.req.header('accept') ?? ''
     const callId = ++lastCallId
     thread.working++
     try {
@@ -185,7 +177,7 @@ export function createThreads(input: ThreadsInput) {
 
   return {
     broadcast,
-    refresh: () => Promise.allSettled(ready().map(({ api }) => api.refresh())),
+    refresh: () => Promise.allSettled(readyThreads().map(({ api }) => api.refresh())),
     retire,
     handler: (deps: SecretsDeps): RouteHandler<RequestContext> => {
       const handleInMainThread = secretsHandler(deps)
@@ -201,4 +193,41 @@ export function createThreads(input: ThreadsInput) {
     },
     close: () => Promise.all([...threads].map(({ worker }) => worker.terminate())),
   }
+}
+
+function spawnWorker(file: URL, config: KmsConfig): Worker {
+  const worker = new Worker(file, {
+    workerData: { config },
+    env: {},
+    resourceLimits: { maxYoungGenerationSizeMb: YOUNG_MIB },
+  })
+  worker.unref()
+  return worker
+}
+
+/** The calls of a worker that need nothing of the pool. */
+function forwardedCalls(
+  deps: SecretsDeps,
+): Pick<MainThreadApi, 'sign' | 'findVcek' | 'charge' | 'record' | 'onRefused' | 'log'> {
+  return {
+    sign: (...args) => deps.decision.keys.sign(...args),
+    findVcek: async (...args) =>
+      deps.decision.findVcek?.(...args) ?? { reason: 'no VCEK source', isTemporary: false },
+    charge: (...args) => deps.decision.charge?.(...args),
+    record: deps.record,
+    onRefused: deps.onRefused,
+    log: (level, fields, text) => deps.log[level](fields, text),
+  }
+}
+
+const leastBusy = (threads: readonly Thread[]): Thread | undefined =>
+  threads.toSorted((a, b) => a.working - b.working)[0]
+
+function sendCrls({ api }: Thread, lists: readonly SeenCrl[]): void {
+  // A worker may exit while the message is on its way.
+  void api.learn.asEvent(lists).catch(() => undefined)
+}
+
+function endIfDone({ state, working, worker }: Thread): void {
+  if (state === 'retired' && working === 0) void worker.terminate()
 }

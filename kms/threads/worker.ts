@@ -11,82 +11,112 @@ import { parentPort, workerData } from 'node:worker_threads'
 import { cloudAnchorsOf } from '../../certs/cloud-tpm/roots.ts'
 import { createChainQueries } from '../authorize/chain.ts'
 import { isTokenMethod } from '../authorize/token.ts'
+import type { DecisionDeps } from '../authorize/types.ts'
 import { readAnchors } from '../collateral/anchors.ts'
 import { createSeenCrls } from '../collateral/seen-crls.ts'
 import { startSnpService, startTdxService } from '../collateral/start.ts'
+import type { KmsConfig } from '../config/operator-toml.ts'
 import { decisionSettings } from '../config/to-policy.ts'
+import type { RouteResponse } from '../http/responses.ts'
 import { decideRequest, readRequest, type SecretsDeps } from '../http/secrets.ts'
 import { createLog } from '../telemetry/log.ts'
 import { connect } from './calls.ts'
-import type { MainThreadApi, ThreadData, WorkerApi } from './threads.ts'
+import type { MainThreadApi, PodRequest, ThreadData, WorkerApi } from './threads.ts'
+
+type MainThread = ReturnType<typeof connect<MainThreadApi, WorkerApi>>
+
+const now = (): number => Date.now()
 
 async function start({ config }: ThreadData): Promise<void> {
   if (parentPort === null) throw new RangeError('this module must run in a worker thread')
-  const now = () => Date.now()
   const seen = createSeenCrls((list) => void main.see.asEvent(list))
   // The main thread has already logged the folders' contents.
   const log = createLog({ level: 'silent', destination: { write: () => undefined } })
   const anchors = await readAnchors(config.development)
+
+  // The main thread calls these only after `ready`, when all that they use exists.
   const api: WorkerApi = {
-    handle: async ({ callId, requestId, accept, ...admitted }) => {
-      const context = {
-        get: () => requestId,
-        req: {
-          path: '/secrets',
-          header: (name: string) => (name === 'accept' ? accept : undefined),
-        },
-      }
-      const read = readRequest(deps, context, admitted)
-      if ('refusal' in read) return read.refusal
-      // Only the main thread can enforce that a token is used once.
-      if (isTokenMethod(read.request.attestationMethod)) return undefined
-      const quota = async (holders: readonly string[]) => {
-        await main.enter(callId, holders)
-        // The main thread frees the slot itself, also if this thread exits.
-        return () => undefined
-      }
-      const decision = { ...deps.decision, quota }
-      const request = { ...admitted, isGone: () => false }
-      return decideRequest({ ...deps, decision }, context, request, read.request)
-    },
+    handle: (request) => handleRequest(request, deps, main),
     learn: (lists) => lists.forEach(seen.learn),
     refresh: () => Promise.all([snp.refresh(), tdx?.refresh()]),
   }
   const main = connect<MainThreadApi, WorkerApi>(parentPort, api)
+
   // Reading the folders sends their CRLs to the main thread, so this must come after `connect`.
   const input = { config, anchors, log, now, seen }
-  const [snp, tdx] = [await startSnpService(input), await startTdxService(input)]
-  const { finality, chainId, maxLagSeconds } = config.chain
-  const deps: SecretsDeps = {
-    operator: config.operator.address,
-    decision: {
-      settings: decisionSettings(config),
-      anchors: anchors.snp,
-      ...cloudAnchorsOf(anchors),
-      findVcek: main.findVcek,
-      charge: (caller, requests) => void main.charge.asEvent(caller, requests),
-      revocation: snp.deps,
-      ...(tdx === undefined ? {} : { tdx: tdx.deps }),
-      keys: { sign: main.sign },
-      chain: createChainQueries({
-        reader: {
-          chainId,
-          finality,
-          pinnedBlock: main.pinnedBlock,
-          latestBlock: main.latestBlock,
-          blockByNumber: main.blockByNumber,
-          blockByHash: main.blockByHash,
-          call: main.call,
-          logs: main.logs,
-          close: () => undefined,
-        },
-        appController: config.contracts.appController,
-        freshnessSeconds: config.attestation.freshnessSeconds,
-        serveStopped: config.policy.serveStoppedApps,
-        maxLagSeconds,
-        now,
-      }),
+  const snp = await startSnpService(input)
+  const tdx = await startTdxService(input)
+
+  const decision: DecisionDeps = {
+    settings: decisionSettings(config),
+    anchors: anchors.snp,
+    ...cloudAnchorsOf(anchors),
+    findVcek: main.findVcek,
+    charge: (caller, requests) => void main.charge.asEvent(caller, requests),
+    revocation: snp.deps,
+    ...(tdx === undefined ? {} : { tdx: tdx.deps }),
+    keys: { sign: main.sign },
+    chain: chainThrough(main, config),
+  }
+  const deps = secretsDepsOf(main, config, decision)
+  await main.ready.asEvent()
+}
+
+/** @returns `undefined` if the main thread must handle the request. */
+async function handleRequest(
+  { callId, requestId, accept, ...admitted }: PodRequest,
+  deps: SecretsDeps,
+  main: MainThread,
+): Promise<RouteResponse | undefined> {
+  const context = {
+    get: () => requestId,
+    req: {
+      path: '/secrets',
+      header: (name: string) => (name === 'accept' ? accept : undefined),
     },
+  }
+  const read = readRequest(deps, context, admitted)
+  if ('refusal' in read) return read.refusal
+  // Only the main thread can enforce that a token is used once.
+  if (isTokenMethod(read.request.attestationMethod)) return undefined
+
+  const quota = async (holders: readonly string[]) => {
+    await main.enter(callId, holders)
+    // The main thread frees the slot itself, also if this thread exits.
+    return () => undefined
+  }
+  const decision = { ...deps.decision, quota }
+  const request = { ...admitted, isGone: () => false }
+  return decideRequest({ ...deps, decision }, context, request, read.request)
+}
+
+function chainThrough(main: MainThread, config: KmsConfig): DecisionDeps['chain'] {
+  const { finality, chainId, maxLagSeconds } = config.chain
+  return createChainQueries({
+    reader: {
+      chainId,
+      finality,
+      pinnedBlock: main.pinnedBlock,
+      latestBlock: main.latestBlock,
+      blockByNumber: main.blockByNumber,
+      blockByHash: main.blockByHash,
+      call: main.call,
+      logs: main.logs,
+      close: () => undefined,
+    },
+    appController: config.contracts.appController,
+    freshnessSeconds: config.attestation.freshnessSeconds,
+    serveStopped: config.policy.serveStoppedApps,
+    maxLagSeconds,
+    now,
+  })
+}
+
+/** Logs, metrics and audit records go to the main thread. */
+function secretsDepsOf(main: MainThread, config: KmsConfig, decision: DecisionDeps): SecretsDeps {
+  return {
+    operator: config.operator.address,
+    decision,
     log: {
       info: (fields: object, text: string) => void main.log.asEvent('info', fields, text),
       error: (fields: object, text: string) => void main.log.asEvent('error', fields, text),
@@ -94,11 +124,10 @@ async function start({ config }: ThreadData): Promise<void> {
     now,
     clock: () => performance.now(),
     requestTimeoutMs: config.limits.requestTimeoutMs,
-    record: (decision, steps, details) =>
-      main.record(decision, steps, config.log.level === 'debug' ? details : undefined),
+    record: (decided, steps, details) =>
+      main.record(decided, steps, config.log.level === 'debug' ? details : undefined),
     onRefused: (code) => void main.onRefused.asEvent(code),
   }
-  await main.ready.asEvent()
 }
 
 void start(workerData)
