@@ -237,7 +237,7 @@ function dependenciesOf(
   const nowSeconds = now() / 1000
   const newestAt = chains.newestAtSeconds()
   const expiries = verifier.expiries()
-  const needs = collateralNeeds(config, (kind) => expiries.some((one) => one.kind === kind))
+  const needs = collateralNeeds(config, (kind) => expiries.some((expiry) => expiry.kind === kind))
   const problem = chainProblemOf(chain.status, current().chain.maxLagSeconds, now())
   const outage = own.databaseOutage
   const ofTenants = config.delegation.map(tenantName).flatMap((name) => {
