@@ -45,6 +45,7 @@ export const LONG_TESTS: Readonly<Record<'extended' | 'system' | 'devnet', reado
     'cluster/rollouts.',
     'cluster/specs.',
     'e2e/change-guest.',
+    'e2e/delegation.',
     'e2e/first-operator.',
     'e2e/https-cloud.',
     'e2e/hung-member.',
