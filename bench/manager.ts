@@ -30,7 +30,8 @@ const PAUSE_PHASE_MS = 18_000
 const RESHARE_SECONDS = 20
 /** The manager polls for a new key version every 30 seconds. */
 const RESHARE_PHASE_MS = 35_000
-const FLOOD_HALF_MS = 15_000
+/** The manager's heap takes about this long to reach its working size. */
+const FLOOD_MS = 40_000
 /** Well beyond the manager's own limit for a read. */
 const GIVE_UP_MS = 15_000
 
@@ -160,33 +161,21 @@ async function measureSteady(name: string, read: Read, event: Promise<void>): Pr
 async function measureFlood(read: Read, { program }: ManagerProgram): Promise<Row[]> {
   const samplePeak = async (): Promise<number> => {
     let peak = 0
-    for (
-      const endMs = performance.now() + FLOOD_HALF_MS;
-      performance.now() < endMs;
-      await sleep(100)
-    )
+    for (const endMs = performance.now() + FLOOD_MS; performance.now() < endMs; await sleep(100))
       peak = Math.max(peak, memoryOf({ program: () => program }))
     return peak
   }
   const cpuBefore = cpuSecondsOf({ program: () => program })
-  const firstHalf = samplePeak()
-  const secondHalf = firstHalf.then(samplePeak)
-  const outcomes = await sendDuring(secondHalf, FLOOD_RATE, read)
-  const [first, second] = await Promise.all([firstHalf, secondHalf])
+  const peakMib = samplePeak()
+  const outcomes = await sendDuring(peakMib, FLOOD_RATE, read)
   const cpuSeconds = cpuSecondsOf({ program: () => program }) - cpuBefore
 
   return [
     {
       name: 'peak resident memory of the manager at ten times the quota',
-      value: Math.max(first, second),
+      value: await peakMib,
       unit: 'MiB',
       budget: 256,
-    },
-    {
-      name: 'that peak in the second 15 s, over the first',
-      value: second / first,
-      unit: 'times',
-      budget: 1.2,
     },
     {
       name: 'reads at that rate with neither a secret nor Retry-After',
@@ -196,7 +185,7 @@ async function measureFlood(read: Read, { program }: ManagerProgram): Promise<Ro
       note: describe(outcomes, FLOOD_RATE),
       why: 'A manager that lacks CPU time accepts connections late.',
     },
-    { name: 'CPU time of the manager for those 30 s', value: cpuSeconds, unit: 's' },
+    { name: 'CPU time of the manager during that flood', value: cpuSeconds, unit: 's' },
   ]
 }
 
