@@ -51,6 +51,7 @@ export const LONG_TESTS: Readonly<Record<'extended' | 'system' | 'devnet', reado
     'e2e/hung-member.',
     'e2e/independent-operators.',
     'e2e/new-network.',
+    'e2e/operator-disks.',
     'e2e/platforms.',
     'e2e/pruned.',
     'e2e/week.',
