@@ -20,7 +20,6 @@ import { devKey } from '../../toolkit/sim/contracts/deploy.ts'
 import { type Devnet, startDevnet } from '../../toolkit/sim/devnet.ts'
 import { type ConfigOverrides, findFreePorts } from '../../toolkit/sim/operators.ts'
 import { runCli } from '../kit/cli.ts'
-import { IS_EXTENDED } from '../kit/variants.ts'
 import { readerOf } from '../toolkit/release/kit.ts'
 
 /** Returns the body to forward, or the status with which the proxy refuses it. */
@@ -66,8 +65,6 @@ const FAULTS: Fault[] = [
     config: () => ({ policy: { allowed_apps: [OTHER] } }),
     reason: /allowed_apps/,
   },
-]
-const FURTHER_FAULTS: Fault[] = [
   {
     name: 'an exhausted RPC plan',
     provider: () => 429,
@@ -280,7 +277,7 @@ test('harmless faults, such as empty accounts, stop no pod, and the pod proves i
   }, PATIENCE)
 }, 300_000)
 
-test.each([...FAULTS, ...(IS_EXTENDED ? FURTHER_FAULTS : [])])(
+test.each(FAULTS)(
   'with $name, the check passes exactly when a pod gets its key',
   async (fault) => {
     const said = expect.stringMatching(fault.reason)

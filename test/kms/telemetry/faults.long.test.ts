@@ -9,7 +9,6 @@ import { loadKmsConfig } from '../../../kms/config/load.ts'
 import { chromium, openPageAt, type Page } from '../../kit/browser.ts'
 import { runCli } from '../../kit/cli.ts'
 import { firingCase, hasPromtool, testRules } from '../../kit/promtool.ts'
-import { selectVariants } from '../../kit/variants.ts'
 import { RPC_SECRET, startWatchedSet, type WatchedSet } from './watched-set.ts'
 
 type Node = WatchedSet['nodes'][0]
@@ -136,8 +135,6 @@ function setList(exactMembers: Node['config']['epoch']['exactMembers']) {
 
 type Fault = {
   name: string
-  /** Runs in `.ci/run`. The other faults are in the extended tier. */
-  isMain?: boolean
   /** Returns what repairs it. */
   cause: () => Promise<() => unknown> | (() => unknown)
   /** In status and doctor, and in the console unless that has its own words. */
@@ -166,13 +163,11 @@ const FAULTS: Fault[] = [
   {
     ...ZERO,
     name: 'one peer is down',
-    isMain: true,
     cause: () => stop(second),
     console: /No more share holders may fail.*Unreachable/,
   },
   {
     name: 'two peers are down',
-    isMain: true,
     cause: () => stop(second, third),
     named: /BELOW THRESHOLD: 1 more share holder needed \(2 of 4 serve the master key/,
     console: /Below threshold: pods cannot get their keys.*This node Ready/,
@@ -224,7 +219,6 @@ const FAULTS: Fault[] = [
   },
   {
     name: 'a reload has failed',
-    isMain: true,
     cause: () => {
       own.reportReload({ kind: 'failed', field: 'attestation.untl' })
       return () => own.reload()
@@ -247,7 +241,6 @@ const FAULTS: Fault[] = [
   },
   {
     name: 'one of three RPC providers is down',
-    isMain: true,
     cause: () => killProviders(2),
     named: /RPC provider 3:? status 502; 2 of 3 providers work/,
     metric: dependency('"rpc",position="3"', 1),
@@ -306,7 +299,6 @@ const FAULTS: Fault[] = [
   },
   {
     name: 'backups cannot be written',
-    isMain: true,
     cause: async () => {
       const putBack = await moveAside(own.path('backups'))
       await vi.waitFor(async () => {
@@ -336,7 +328,6 @@ const FAULTS: Fault[] = [
   },
   {
     name: 'the member list lacks a registered operator',
-    isMain: true,
     cause: () => setList(listOf([own, second, third])),
     named: /NO RESHARE; registered, but not listed: 0x/,
     metric: dependency('"members"', 1),
@@ -355,7 +346,6 @@ const FAULTS: Fault[] = [
   },
   {
     name: 'PostgreSQL is down',
-    isMain: true,
     cause: () => set.database.end('SIGINT').then(() => set.database.start),
     observer: () => replica,
     named: /store:? PostgreSQL UNAVAILABLE/i,
@@ -450,7 +440,7 @@ it('an operator with an unregistered signing key fails status, doctor and restor
   )
 }, 180_000)
 
-it.each(selectVariants(FAULTS, ({ isMain = false }) => isMain))(
+it.each(FAULTS)(
   'status, doctor, console and metrics report the fault when $name',
   async (fault) => {
     await becomeHealthy()
