@@ -11,7 +11,7 @@ import { renderReport } from '../inspect/html.ts'
 import { inspectApp } from '../inspect/inspect.ts'
 import { parseWallet } from '../inspect/live-rows.ts'
 import { toWorkload, type Workload } from '../inspect/releases.ts'
-import { describeUnmatched } from '../inspect/report.ts'
+import { describeUnmatched, type Report } from '../inspect/report.ts'
 import { parseEarlier } from '../inspect/since.ts'
 import { parseRepository } from '../inspect/source.ts'
 import { formatReport } from '../inspect/text.ts'
@@ -44,25 +44,11 @@ export type InspectOptions = RootsInput & {
 
 export async function inspect(io: Io, target: string, options: InspectOptions): Promise<ExitCode> {
   const { url, app } = parseTarget(target, options.app)
-  const { wallet: wallets = [], repo = [], since, sigstoreRoot, bundle } = options
-  if (url === undefined && wallets.length > 0)
-    throw new UsageError('--wallet needs the app’s URL: nothing on chain maps a wallet to an app')
-  if (wallets.some((wallet) => parseWallet(wallet) === undefined))
-    throw new UsageError('--wallet: expected an EVM or Solana address')
-  const repositories = repo.flatMap((text) => parseRepository(text) ?? [])
-  if (repositories.length < repo.length)
-    throw new UsageError('--repo: expected https://github.com/OWNER/NAME')
-  const accepted = (options.accept ?? [])
-    .flatMap((list) => list.split(','))
-    .map((hash) => hash.trim().toLowerCase())
-  if (!accepted.every((hash) => /^[0-9a-f]{64}$/.test(hash)))
-    throw new UsageError('--accept: expected the 64 hex digits that a report shows with a review')
-  const roots = {
-    '--snp-roots': options.snpRoots,
-    '--tdx-roots': options.tdxRoots,
-    ...byCloudTpm(({ id }) => [`--${id}-roots`, options[`${id}Roots`]]),
-    '--sigstore-root': sigstoreRoot,
-  }
+  const { wallet: wallets = [], since, sigstoreRoot, bundle } = options
+  checkWallets(wallets, url)
+  const repositories = parseRepositories(options.repo ?? [])
+  const accepted = parseReviewHashes(options.accept ?? [])
+
   const report = await inspectApp({
     network: await readNetwork(io, options.network),
     rpcUrls: options.rpcUrl,
@@ -81,14 +67,11 @@ export async function inspect(io: Io, target: string, options: InspectOptions): 
         ? undefined
         : parseEarlier(await readTextInput(io, since, JSON_FILE), since),
     anchors: await readAuthorities(io, options),
-    replacedRoots: Object.entries(roots).flatMap(([flag, path]) => (path ? flag : [])),
+    replacedRoots: listReplacedRoots(options),
     now: io.now,
   })
-  const isBrief = (io.isTerminal === true || options.strict === true) && options.verbose !== true
-  const columns = io.isTerminal ? io.columns : undefined
-  if (options.json) io.out(JSON.stringify(report, null, 2))
-  else
-    for (const line of formatReport(report, createPaint(io.color), isBrief, columns)) io.out(line)
+
+  printReport(io, report, options)
   const unmatched = describeUnmatched(report, accepted)
   if (unmatched !== undefined) io.err(unmatched)
   if (options.html !== undefined) await writeOutput(io, options.html, renderReport(report))
@@ -105,6 +88,46 @@ function parseTarget(target: string, expected?: Address): { url?: URL; app: Addr
   if (!/^https?:/i.test(text) || !URL.canParse(text))
     throw new UsageError('expected an https URL, or an app id (0x and 40 hex digits)')
   return { url: new URL(text), app: expected }
+}
+
+function checkWallets(wallets: readonly string[], url: URL | undefined): void {
+  if (url === undefined && wallets.length > 0)
+    throw new UsageError('--wallet needs the app’s URL: nothing on chain maps a wallet to an app')
+  if (wallets.some((wallet) => parseWallet(wallet) === undefined))
+    throw new UsageError('--wallet: expected an EVM or Solana address')
+}
+
+function parseRepositories(texts: readonly string[]): string[] {
+  const repositories = texts.flatMap((text) => parseRepository(text) ?? [])
+  if (repositories.length < texts.length)
+    throw new UsageError('--repo: expected https://github.com/OWNER/NAME')
+  return repositories
+}
+
+function parseReviewHashes(lists: readonly string[]): string[] {
+  const hashes = lists.flatMap((list) => list.split(',')).map((hash) => hash.trim().toLowerCase())
+  if (!hashes.every((hash) => /^[0-9a-f]{64}$/.test(hash)))
+    throw new UsageError('--accept: expected the 64 hex digits that a report shows with a review')
+  return hashes
+}
+
+/** @returns The flags with which the user replaced an embedded trust root. */
+function listReplacedRoots(options: InspectOptions): string[] {
+  const roots = {
+    '--snp-roots': options.snpRoots,
+    '--tdx-roots': options.tdxRoots,
+    ...byCloudTpm(({ id }) => [`--${id}-roots`, options[`${id}Roots`]]),
+    '--sigstore-root': options.sigstoreRoot,
+  }
+  return Object.entries(roots).flatMap(([flag, path]) => (path ? flag : []))
+}
+
+function printReport(io: Io, report: Report, options: InspectOptions): void {
+  const isBrief = (io.isTerminal === true || options.strict === true) && options.verbose !== true
+  const columns = io.isTerminal ? io.columns : undefined
+  if (options.json) io.out(JSON.stringify(report, null, 2))
+  else
+    for (const line of formatReport(report, createPaint(io.color), isBrief, columns)) io.out(line)
 }
 
 async function readWorkload(io: Io, path: string): Promise<Workload> {

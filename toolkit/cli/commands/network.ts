@@ -51,21 +51,36 @@ const GUEST = 'its measurements file, or the start of a measurement or name; rep
 
 const handlers = () => import('../network.ts')
 
-export function addNetworkCommands(program: Command, { io, exit }: Context): void {
+/** Adds a command with the options that choose the RPC providers and the signer. */
+const signerCommand = (parent: Command, name: string, description: string) =>
+  parent
+    .command(name)
+    .description(description)
+    .option(...RPC_URL)
+    .option(...KEY_FILE)
+    .option(...WEB3SIGNER)
+    .option(...WEB3SIGNER_KEY)
+    .option(...JSON_OPTION)
+
+/** Adds a command for the owner of an existing network. */
+const ownerCommand = (parent: Command, name: string, description: string) =>
+  signerCommand(parent, name, description)
+    .option(...FROM)
+    .option(...NETWORK)
+
+export function addNetworkCommands(program: Command, context: Context): void {
   const network = program
     .command('network')
     .description('deploy and administer an operator set on your own contracts')
-  const sending = (parent: Command, name: string, description: string) =>
-    parent
-      .command(name)
-      .description(description)
-      .option(...RPC_URL)
-      .option(...KEY_FILE)
-      .option(...WEB3SIGNER)
-      .option(...WEB3SIGNER_KEY)
-      .option(...JSON_OPTION)
 
-  sending(network, 'create', 'deploy the registries and write the network file')
+  addCreateCommand(network, context)
+  addOwnerCommands(network, context)
+  addNetworkFileCommands(network, context)
+  addInitCommand(program, context)
+}
+
+function addCreateCommand(network: Command, { io }: Context): void {
+  signerCommand(network, 'create', 'deploy the registries and write the network file')
     .option(...FROM)
     .option(
       '--owner <address>',
@@ -110,13 +125,10 @@ export function addNetworkCommands(program: Command, { io, exit }: Context): voi
       ),
     )
     .action(async (options) => (await handlers()).create(io, options))
+}
 
-  const owning = (name: string, description: string) =>
-    sending(network, name, description)
-      .option(...FROM)
-      .option(...NETWORK)
-
-  owning('allow', 'let operators register')
+function addOwnerCommands(network: Command, { io }: Context): void {
+  ownerCommand(network, 'allow', 'let operators register')
     .argument('<address...>', 'as "kms init" printed it', addresses('<address>'))
     .option('--fund <eth>', 'also top up each account to this balance, for gas', parseEther)
     .addHelpText(
@@ -129,7 +141,7 @@ export function addNetworkCommands(program: Command, { io, exit }: Context): voi
       (await handlers()).administer(io, 'allow', operators, options),
     )
 
-  owning('remove', 'take operators off the allowlist and out of the set')
+  ownerCommand(network, 'remove', 'take operators off the allowlist and out of the set')
     .argument('<address...>', 'operators', addresses('<address>'))
     .option('--force', 'even if too few operators or key shares remain for a reshare')
     .addHelpText(
@@ -143,7 +155,11 @@ export function addNetworkCommands(program: Command, { io, exit }: Context): voi
       (await handlers()).administer(io, 'remove', operators, options),
     )
 
-  owning('replace', 'give the seat of a lost, stolen or retiring operator to a new one')
+  ownerCommand(
+    network,
+    'replace',
+    'give the seat of a lost, stolen or retiring operator to a new one',
+  )
     .argument('<address>', 'the operator to remove', addressArgument('<address>'))
     .option(
       '--with <address>',
@@ -166,7 +182,7 @@ export function addNetworkCommands(program: Command, { io, exit }: Context): voi
     )
     .action(async (operator, options) => (await handlers()).replace(io, operator, options))
 
-  owning('transfer', 'hand the operator registry to another owner')
+  ownerCommand(network, 'transfer', 'hand the operator registry to another owner')
     .requiredOption('--to <address>', 'the new owner, such as a Safe', addressArgument('--to'))
     .addHelpText(
       'after',
@@ -176,7 +192,10 @@ export function addNetworkCommands(program: Command, { io, exit }: Context): voi
       ),
     )
     .action(async (options) => (await handlers()).administer(io, 'transfer', [options.to], options))
+}
 
+/** These read or write the network file, and send no transaction. */
+function addNetworkFileCommands(network: Command, { io, exit }: Context): void {
   network
     .command('members')
     .description('create, show or change the exact member list of the network file')
@@ -262,8 +281,10 @@ export function addNetworkCommands(program: Command, { io, exit }: Context): voi
       ),
     )
     .action(async (options) => (await handlers()).exportFile(io, options))
+}
 
-  sending(program, 'init', 'write an app’s eigenx.toml and release pins from a network file')
+function addInitCommand(program: Command, { io }: Context): void {
+  signerCommand(program, 'init', 'write an app’s eigenx.toml and release pins from a network file')
     .argument('[folder]', 'created if missing; only --compose edits an existing app', '.')
     .option(...NETWORK)
     .option('--from <address>', 'the Safe or other wallet that will own the app')

@@ -1,7 +1,7 @@
 /** `demo` and `sim`. @module */
 
 import { resolve } from 'node:path'
-import { type Command, Option } from '@commander-js/extra-typings'
+import { type Command, type CommandUnknownOpts, Option } from '@commander-js/extra-typings'
 import { help } from '../../../sdk/node/commands.ts'
 import { PLATFORM_ROWS } from '../../../sdk/wire/platforms.ts'
 import type { ExitCode } from '../../io.ts'
@@ -17,7 +17,24 @@ const teeOption = () =>
     .choices(['snp', 'tdx'] as const)
     .default('snp' as const)
 
-export function addSimCommands(program: Command, { io, exit }: Context): void {
+type Control = Parameters<typeof import('../../sim/control.ts').commandSimulator>[2]
+/** Resolves with the state folder of the running simulator. */
+type FindState = () => Promise<string>
+
+export function addSimCommands(program: Command, context: Context): void {
+  addDemoCommand(program, context)
+  const sim = addSimCommand(program, context)
+
+  // `sim` has --state too, and consumes it first.
+  const runningState = async (): Promise<string> =>
+    sim.getOptionValueSource('state') === 'default'
+      ? (await import('../../sim/find-state.ts')).chooseState(context.io)
+      : sim.opts().state
+  addRunCommand(sim, context, runningState)
+  addControlCommands(sim, context, runningState)
+}
+
+function addDemoCommand(program: Command, { io, exit }: Context): void {
   program
     .command('demo')
     .description('run the whole system on a devnet, attacks included, and check every result')
@@ -31,7 +48,9 @@ export function addSimCommands(program: Command, { io, exit }: Context): void {
       ),
     )
     .action(async (options) => exit(await (await import('../../sim/demo.ts')).runDemo(io, options)))
+}
 
+function addSimCommand(program: Command, { io, exit }: Context) {
   const sim = program
     .command('sim')
     .description('simulate your pod on a local devnet, and run your app beside it')
@@ -87,12 +106,14 @@ export function addSimCommands(program: Command, { io, exit }: Context): void {
       exit(await (await import('../../sim/sim.ts')).runSim(io, { ...options, command }))
     })
 
-  // `sim` has the same option and consumes it first.
-  const runningState = async (): Promise<string> =>
-    sim.getOptionValueSource('state') === 'default'
-      ? (await import('../../sim/find-state.ts')).chooseState(io)
-      : sim.opts().state
+  return sim
+}
 
+function addRunCommand(
+  sim: CommandUnknownOpts,
+  { io, exit }: Context,
+  runningState: FindState,
+): void {
   sim
     .command('run')
     .description('run a command with a container’s environment variables, sealed ones opened')
@@ -118,8 +139,13 @@ export function addSimCommands(program: Command, { io, exit }: Context): void {
       // Passes on the child's exit code.
       exit(status as ExitCode)
     })
+}
 
-  type Control = Parameters<typeof import('../../sim/control.ts').commandSimulator>[2]
+function addControlCommands(
+  sim: CommandUnknownOpts,
+  { io, exit }: Context,
+  runningState: FindState,
+): void {
   const control = (name: Control, description: string, ...text: string[]) => {
     const command = sim
       .command(name)
@@ -131,15 +157,18 @@ export function addSimCommands(program: Command, { io, exit }: Context): void {
       // The simulator may have another working directory.
       const argument = name === 'apply' ? resolve(command.args[0] ?? 'release') : command.args[0]
       const state = await runningState()
+
       const replacesPod = name === 'upgrade' || name === 'apply'
       const shell = replacesPod ? await import('../../sim/shell.ts') : undefined
       const earlierPod = await shell?.readPod(state)
+
       const status = await commandSimulator(io, state, name, argument)
       if (status === 0 && name === 'upgrade') await shell?.noteOtherFiles(io, state)
       if (status === 0) await shell?.noteNewPod(io, state, earlierPod)
       exit(status)
     })
   }
+
   control(
     'upgrade',
     'release the current manifest and secrets, and restart the pod',
