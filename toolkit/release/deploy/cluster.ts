@@ -11,6 +11,7 @@ import type { Preparation } from '../prepare/prepare.ts'
 import type { PublishOptions } from '../publish/publish.ts'
 import { findVolumeClaims, readLiveClaims, requestOf } from '../rollout/claims.ts'
 import { replacesPods } from '../rollout/controllers.ts'
+import type { AppliedChange } from '../rollout/earlier-crashes.ts'
 import { type Expected, expectManifest } from '../rollout/expected.ts'
 import { openKeyRecords } from '../rollout/key-records.ts'
 import { IN_CLUSTER, type Kubectl } from '../rollout/kubectl.ts'
@@ -26,7 +27,13 @@ import { readWallet, type WalletResult } from '../rollout/wallet.ts'
 import { watchRollout } from '../rollout/watch.ts'
 import { applyManifest, readLiveObjects } from './apply.ts'
 import { describeDomain } from './domain.ts'
-import { adviseOnFixedClass, adviseOnSize, followExpansion, watchExpansion } from './expansion.ts'
+import {
+  adviseOnFixedClass,
+  adviseOnSize,
+  type Expansion,
+  followExpansion,
+  watchExpansion,
+} from './expansion.ts'
 import { findLeftoverServices, listAbsentServices } from './leftover-services.ts'
 import { checkMissingClaim } from './missing-claim.ts'
 
@@ -42,6 +49,16 @@ const IMMUTABLE = /spec\.template: Invalid value|pod updates may not change fiel
 
 type ClusterOptions = PublishOptions & { key?: string }
 type Run = Kubectl['run']
+
+/** A release's manifest, and where it goes in the cluster. */
+type ClusterManifest = {
+  manifest: Manifest
+  /** Runs kubectl in the workload's namespace. */
+  scoped: Run
+  /** The namespace and the context, for messages. */
+  place: string
+  expected: Expected
+}
 
 /** Prints lines that may be quotes. */
 export const showLine = (io: Io, line: string): void => io.err(fold(line, process.stderr.columns))
@@ -64,7 +81,9 @@ export async function openCluster(
   const readNamespace = async (): Promise<string> =>
     (await run(['config', 'view', '--minify', '-o', 'jsonpath={..namespace}'])).out.trim()
   const namespace = await readNamespace()
-  const openManifest = ({ prepared, release }: Preparation) => {
+  const timeoutSeconds = options.timeout ?? TIMEOUT_SECONDS
+
+  const openManifest = ({ prepared, release }: Preparation): ClusterManifest => {
     const manifest = parsePod(prepared.podYaml, release.workload)
     const own = asRecord(manifest.workload.value.metadata).namespace || namespace
     const scope = own ? [`--namespace=${own}`] : []
@@ -108,50 +127,24 @@ export async function openCluster(
     const { manifest, scoped } = openManifest(release)
     const claims = findVolumeClaims(manifest)
     const found = (claims && (await readLiveClaims(scoped, claims))) ?? []
-    const sizes = found.flatMap((one) => parseQuantity(requestOf(one)) ?? [])
+    const sizes = found.flatMap((claim) => parseQuantity(requestOf(claim)) ?? [])
     return sizes.length === 0 ? undefined : Math.min(...sizes)
   }
 
-  const start: Target['start'] = async (release, signal) => {
-    // Not the file, which a checkout of another branch may have replaced during the wait.
-    const { podYaml } = release.prepared
-    const { manifest, scoped, expected } = openManifest(release)
-    if ((await readNamespace()) !== namespace) {
-      const reason = `The namespace of the context ${context} changed meanwhile, so nothing was applied.`
-      return { status: 'not-ready', reasons: [reason, 'Run this command again.'] }
-    }
-    const live = await readLiveObjects(run, podYaml)
-    if (typeof live === 'string') return fail(live, signal)
-    // Kubernetes would change a Pod's annotations and images in place, under the guest of the old release.
-    const held = adviseOnEarlier(expected, live)
-    if (held.length > 0) return { status: 'not-ready', reasons: ['Nothing was applied.', ...held] }
-    const claims = findVolumeClaims(manifest)
-    const before = (claims && (await readLiveClaims(scoped, claims))) ?? []
-    if (signal.aborted) return { status: 'interrupted', reasons: [] }
-    const appliedAt = Date.now()
-    const applied = await applyManifest(run, podYaml, live, 'apply')
-    for (const line of quoteLines(applied.out)) showLine(io, line)
-    if (!applied.isOk) return fail(applied.err, signal)
-
-    const timeoutSeconds = options.timeout ?? TIMEOUT_SECONDS
-    const expansion = claims && { claims, before, live, expected }
-    if (expansion !== undefined) {
-      const endMs = performance.now() + 1000 * timeoutSeconds
-      const wait = async (seconds: number): Promise<boolean> =>
-        performance.now() < endMs && sleep(1000 * seconds, true, { signal }).catch(() => false)
-      const left = await followExpansion(expansion, { run: scoped, show: io.err, sleep: wait })
-      // Not after the wait: an app with a full volume becomes ready only after these commands.
-      for (const line of [...adviseOnSize(expansion), ...left]) io.err(line)
-    }
-
+  const waitForPods = (
+    { release }: Preparation,
+    { manifest, scoped, expected }: ClusterManifest,
+    change: AppliedChange,
+    signal: AbortSignal,
+  ): ReturnType<typeof watchRollout> => {
     const showProgress = createProgress(io)
     io.err('Waiting for the pod and its key. Ctrl-C only stops waiting.')
-    const { pods, ...outcome } = await watchRollout(
+    return watchRollout(
       {
         expected,
-        change: { appliedAt, isExpanding: expansion && watchExpansion(expansion, scoped) },
+        change,
         observe: (isWide) => observe(scoped, manifest, isWide),
-        readRecords: openKeyRecords(io, folder, release.release, options, !replacesPods(expected)),
+        readRecords: openKeyRecords(io, folder, release, options, !replacesPods(expected)),
         seconds: () => performance.now() / 1000,
         now: () => new Date(),
         sleep: (seconds) => sleep(1000 * seconds, undefined, { signal }).catch(() => undefined),
@@ -161,26 +154,82 @@ export async function openCluster(
       timeoutSeconds,
       signal,
     )
-    const own = pods.filter(({ metadata }) => expected.originOf(metadata.annotations) === 'current')
-    const wallet = await findWallet(io, scoped, own, folder, options)
-    const reasons = [...outcome.reasons, ...adviseOnBlankDisks(release.prepared, outcome, own)]
+  }
+
+  const start: Target['start'] = async (release, signal) => {
+    // Not the file, which a checkout of another branch may have replaced during the wait.
+    const { podYaml } = release.prepared
+    const opened = openManifest(release)
+    const { manifest, scoped, expected } = opened
+
+    if ((await readNamespace()) !== namespace) {
+      const reason = `The namespace of the context ${context} changed meanwhile, so nothing was applied.`
+      return { status: 'not-ready', reasons: [reason, 'Run this command again.'] }
+    }
+    const live = await readLiveObjects(run, podYaml)
+    if (typeof live === 'string') return fail(live, signal)
+    // Kubernetes would change a Pod's annotations and images in place, under the guest of the old release.
+    const held = adviseOnEarlier(expected, live)
+    if (held.length > 0) return { status: 'not-ready', reasons: ['Nothing was applied.', ...held] }
+
+    const claims = findVolumeClaims(manifest)
+    const claimsBefore = (claims && (await readLiveClaims(scoped, claims))) ?? []
+    if (signal.aborted) return { status: 'interrupted', reasons: [] }
+
+    const appliedAt = Date.now()
+    const applied = await applyManifest(run, podYaml, live, 'apply')
+    for (const line of quoteLines(applied.out)) showLine(io, line)
+    if (!applied.isOk) return fail(applied.err, signal)
+
+    const expansion = claims && { claims, before: claimsBefore, live, expected }
+    if (expansion !== undefined)
+      await waitForExpansion(io, scoped, expansion, timeoutSeconds, signal)
+    const change = { appliedAt, isExpanding: expansion && watchExpansion(expansion, scoped) }
+    const { pods, ...outcome } = await waitForPods(release, opened, change, signal)
+
+    const currentPods = pods.filter(
+      ({ metadata }) => expected.originOf(metadata.annotations) === 'current',
+    )
+    const wallet = await findWallet(io, scoped, currentPods, folder, options)
+    const reasons = [
+      ...outcome.reasons,
+      ...adviseOnBlankDisks(release.prepared, outcome, currentPods),
+    ]
     if (outcome.status === 'deployed' || outcome.status === 'applied') {
-      const service = nameService(manifest.name)
-      const isNew = !live.some((one) => one.kind === 'Service' && one.metadata.name === service)
-      const seconds = isNew && own.length > 0 ? Math.min(timeoutSeconds, LOAD_BALANCER_SECONDS) : 0
-      const records = await describeDomain(release, {
+      const awaitsLoadBalancer = !hasHttpsService(live, manifest) && currentPods.length > 0
+      const seconds = awaitsLoadBalancer ? Math.min(timeoutSeconds, LOAD_BALANCER_SECONDS) : 0
+      const domainAdvice = await describeDomain(release, {
         ...expected,
         run: scoped,
         visit: (url, domain) => visitApp(url, { domain, signal }),
         retry: waitForLoadBalancer(io, seconds, signal),
       })
-      reasons.push(...records)
+      reasons.push(...domainAdvice)
       await warnOfLeftovers(io, scoped, manifest, expected)
     }
     return { ...outcome, reasons, ...(wallet && { wallet }) }
   }
+
   return { name: { kind: 'kubernetes', context }, check, readClaimBytes, start }
 }
+
+async function waitForExpansion(
+  io: Io,
+  run: Run,
+  expansion: Expansion,
+  timeoutSeconds: number,
+  signal: AbortSignal,
+): Promise<void> {
+  const endMs = performance.now() + 1000 * timeoutSeconds
+  const wait = async (seconds: number): Promise<boolean> =>
+    performance.now() < endMs && sleep(1000 * seconds, true, { signal }).catch(() => false)
+  const stepsLeft = await followExpansion(expansion, { run, show: io.err, sleep: wait })
+  // Not after the wait for the pods: an app with a full volume becomes ready only after these commands.
+  for (const line of [...adviseOnSize(expansion), ...stepsLeft]) io.err(line)
+}
+
+const hasHttpsService = (live: readonly LiveObject[], { name }: Manifest): boolean =>
+  live.some(({ kind, metadata }) => kind === 'Service' && metadata.name === nameService(name))
 
 /** An account that may not read Services gets no warning. */
 async function warnOfLeftovers(
@@ -233,7 +282,7 @@ function adviseOnEarlier(
   hasChanged = false,
 ): string[] {
   const { kind, name, kubectl, originOf } = expected
-  const found = live.find((one) => one.kind === kind && one.metadata.name === name)
+  const found = live.find((object) => object.kind === kind && object.metadata.name === name)
   if (found === undefined || (kind !== 'Pod' && kind !== 'Job')) return []
   const { metadata } = kind === 'Pod' ? found : asRecord(found.spec.template)
   if (!hasChanged && originOf(asRecord(asRecord(metadata).annotations)) === 'current') return []
