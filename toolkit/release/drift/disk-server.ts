@@ -24,11 +24,8 @@ export function compareDiskServer(
 ): Finding[] {
   const { name } = server
   const path = `StatefulSet/${name}`
-  const renamed = file.objects
-    .filter((one) => diskServerOf(one) === name)
-    .filter(({ value }) => value.kind === 'Service' || value.kind === 'StatefulSet')
-    .map(({ value }) => `${value.kind}/${asRecord(value.metadata).name}`)
-    .filter((title) => !title.endsWith(`/${name}`))
+
+  const renamed = listRenamedObjects(file, name)
   if (renamed.length > 0)
     return renamed.map((title) =>
       refusal(
@@ -37,39 +34,42 @@ export function compareDiskServer(
         `The pod looks for its disk server under the name ${name}. Rename objects before "release prepare", not after.`,
       ),
     )
-  const [found, expected] = [file, prepared].map(({ workloads }) =>
-    workloads.find(({ title }) => title === path),
-  )
-  if (expected === undefined)
-    return [
-      refusal(
-        CODE,
-        path,
-        'The prepared manifest lacks the disk server. Run "release prepare" again.',
-      ),
-    ]
-  if (found === undefined)
-    return apps.every(({ kind }) => kind === 'Pod')
-      ? []
-      : [
-          makeFinding(
-            'warn',
-            'NOT_COMPARED',
-            path,
-            'The file lacks the disk server, without which the pod does not start.',
-          ),
-        ]
+
+  const actual = file.workloads.find(({ title }) => title === path)
+  const expected = prepared.workloads.find(({ title }) => title === path)
+  if (expected === undefined) {
+    const message = 'The prepared manifest lacks the disk server. Run "release prepare" again.'
+    return [refusal(CODE, path, message)]
+  }
+  if (actual === undefined) {
+    if (apps.every(({ kind }) => kind === 'Pod')) return []
+    const message = 'The file lacks the disk server, without which the pod does not start.'
+    return [makeFinding('warn', 'NOT_COMPARED', path, message)]
+  }
+
+  const problems = new Set([compareClaims(actual, expected)])
+  for (const app of apps)
+    problems.add(findMissingServers(server, app.object.value.spec, actual.object.value.spec))
+  return [...problems].flatMap((message) => (message ? refusal(CODE, path, message) : []))
+}
+
+/** The disk server's Service and StatefulSet, as `Kind/name`, if they no longer have its name. */
+function listRenamedObjects(file: ManifestFile, name: string): string[] {
+  return file.objects
+    .filter((object) => diskServerOf(object) === name)
+    .filter(({ value }) => value.kind === 'Service' || value.kind === 'StatefulSet')
+    .map(({ value }) => `${value.kind}/${asRecord(value.metadata).name}`)
+    .filter((title) => !title.endsWith(`/${name}`))
+}
+
+/** @returns A message if the server has other claims than the prepared ones. */
+function compareClaims(actual: Workload, expected: Workload): string | undefined {
   const claimsOf = ({ object }: Workload): string =>
     Object.values(listClaimNames(object)).flat().join()
-  const [claims, preparedClaims] = [claimsOf(found), claimsOf(expected)]
-  const problems = [
-    claims !== preparedClaims &&
-      `The disk server has the claim ${quote(claims)}, but the app’s files are in ${quote(preparedClaims)}.`,
-    ...apps.map(({ object }) =>
-      findMissingServers(server, object.value.spec, found.object.value.spec),
-    ),
-  ]
-  return [...new Set(problems)].flatMap((message) => (message ? refusal(CODE, path, message) : []))
+  const claims = claimsOf(actual)
+  const preparedClaims = claimsOf(expected)
+  if (claims === preparedClaims) return undefined
+  return `The disk server has the claim ${quote(claims)}, but the app’s files are in ${quote(preparedClaims)}.`
 }
 
 /** The claims of a disk server's StatefulSet. Its pod adds its own name to that of a template. */
