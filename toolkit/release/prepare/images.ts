@@ -38,45 +38,69 @@ export async function readImages(
     ...added?.imageConfigs,
     ...(await readGivenConfigs(io, options.imageConfig ?? [])),
   }
+  const givenNames = Object.keys(imageConfigs)
+
   // `prepareRelease` reports the faults of the manifest, all at once.
   const written = parsePod(podYaml, options.workload, () => {})
   const pod = added?.editPod(written.pod) ?? written.pod
   const manifest = { ...written, pod }
+  const containers = listContainers(manifest, options.withHelper)
+  const volumePaths = listVolumePaths(manifest)
+
   const tagDigests: Record<string, string> = {}
   const resolved = new Map<string, string>()
-  const containers = [...(pod.initContainers ?? []), ...pod.containers]
-  if (options.withHelper !== undefined) {
-    if (parseImageReference(options.withHelper)?.digest === undefined)
-      throw new UsageError('--with-helper: expected an image with its digest, name@sha256:…')
-    containers.push({ name: 'eigenx-helper', image: options.withHelper })
-  }
-  const givenNames = Object.keys(imageConfigs)
-  const folders = listVolumePaths(manifest)
-  const seen = new Set<string>()
-  for (const { image } of containers) {
+  for (const image of new Set(containers.map((container) => container.image))) {
     const reference = parseImageReference(image)
-    if (reference === undefined || seen.has(image)) continue
-    seen.add(image)
+    if (reference === undefined) continue
     // `deploy` appends a digest to the name under which a configuration was given.
-    const key = [image, tagOf(image) ?? image].find((name) => givenNames.includes(name))
-    const given = key === undefined ? undefined : imageConfigs[key]
-    const tagged = reference.digest === undefined ? await io.readImage(reference) : undefined
+    const givenName = [image, tagOf(image) ?? image].find((name) => givenNames.includes(name))
+    const givenConfig = givenName === undefined ? undefined : imageConfigs[givenName]
+
+    const isTagOnly = reference.digest === undefined
+    const tagged = isTagOnly ? await io.readImage(reference) : undefined
     const digest = reference.digest ?? tagged?.digest
     if (digest === undefined) continue
-    const pinned = reference.digest === undefined ? `${image}@${digest}` : image
-    if (pinned !== image && options.resolveTags === true) resolved.set(image, pinned)
-    else if (pinned !== image) tagDigests[image] = digest
-    // A tag that stays is refused, and its layers are not worth a download.
-    const isRefused = Object.hasOwn(tagDigests, image)
-    const links = containers.some((one) => one.image === image && one.volumeMounts?.length)
-    const depth = { links, access: true, folders: links ? folders : [] }
-    const config =
-      given ??
-      imageConfigs[pinned] ??
-      (isRefused ? tagged : await io.readImage({ ...reference, digest }, depth))?.config
-    if (config !== undefined) imageConfigs[isRefused ? image : pinned] = config
+    const pinned = isTagOnly ? `${image}@${digest}` : image
+    const knownConfig = givenConfig ?? imageConfigs[pinned]
+
+    // An unresolved tag is refused later, so its layers are not worth a download.
+    if (isTagOnly && options.resolveTags !== true) {
+      tagDigests[image] = digest
+      const config = knownConfig ?? tagged?.config
+      if (config !== undefined) imageConfigs[image] = config
+      continue
+    }
+
+    if (isTagOnly) resolved.set(image, pinned)
+    const depth = chooseDepth(image, containers, volumePaths)
+    const config = knownConfig ?? (await io.readImage({ ...reference, digest }, depth))?.config
+    if (config !== undefined) imageConfigs[pinned] = config
   }
   return { manifest, imageConfigs, resolved, tagDigests }
+}
+
+type Containers = Manifest['pod']['containers']
+
+function listContainers({ pod }: Manifest, helperImage: string | undefined): Containers {
+  const containers = [...(pod.initContainers ?? []), ...pod.containers]
+  if (helperImage !== undefined) {
+    if (parseImageReference(helperImage)?.digest === undefined)
+      throw new UsageError('--with-helper: expected an image with its digest, name@sha256:…')
+    containers.push({ name: 'eigenx-helper', image: helperImage })
+  }
+  return containers
+}
+
+/** What to read from an image's layers. Links and folders matter only to a container with mounts. */
+function chooseDepth(
+  image: string,
+  containers: Containers,
+  volumePaths: string[],
+): Parameters<Io['readImage']>[1] {
+  const hasMounts = containers.some(
+    (container) => container.image === image && container.volumeMounts?.length,
+  )
+  return { links: hasMounts, access: true, folders: hasMounts ? volumePaths : [] }
 }
 
 /** Where any container mounts the persistent volume. */
