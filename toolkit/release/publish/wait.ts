@@ -82,25 +82,33 @@ export function releaseFinal(
   return async (view, isEarly) => {
     const { pending, current, status, abi, timelock, latest } = view.releases
     const content = publishable(release, abi)
-    if (!isSame(pending ?? current, content)) {
-      if (isEarly) return 'Not all RPC providers have the release yet.'
-      if (view.releases.unavailable) return `${view.releases.unavailable.shortMessage}.`
-      throw new UsageError('another release has been published meanwhile')
-    }
+    if (!isSame(pending ?? current, content)) return explainMissingRelease(view, isEarly)
+
     const isServed = 'release' in view.served && isSame(view.served.release, content)
     const lock = timelock?.pending
     // A copy of the current release has done its work once it is pending: it withdraws or closes.
     const isSettled = pending === undefined || (lock !== undefined && isSame(current, content))
-    if (isSettled && (isServed || status !== 'STARTED'))
-      return { status: isServed ? 'final' : 'inactive', view }
-    if (isSettled) return AWAITS_FINALITY
+    if (isSettled) {
+      if (isServed) return { status: 'final', view }
+      return status === 'STARTED' ? AWAITS_FINALITY : { status: 'inactive', view }
+    }
+
     if (lock !== undefined && patienceSeconds !== undefined) {
-      const isNear = lock.state === 'waiting' && lock.readyAt - latest.timestamp <= patienceSeconds
-      const isLagging = lock.state === 'expired' && isEarly
-      if (!isNear && !isLagging) return { status: 'timelocked', view }
+      const endsSoon =
+        lock.state === 'waiting' && lock.readyAt - latest.timestamp <= patienceSeconds
+      // A lagging provider still shows the expired timelock of an earlier attempt.
+      const mayBeStale = lock.state === 'expired' && isEarly
+      if (!endsSoon && !mayBeStale) return { status: 'timelocked', view }
     }
     return describeWait(chain, view.releases)
   }
+}
+
+/** @throws UsageError if the providers are not the cause. */
+function explainMissingRelease(view: ReleaseView, isEarly: boolean): string {
+  if (isEarly) return 'Not all RPC providers have the release yet.'
+  if (view.releases.unavailable) return `${view.releases.unavailable.shortMessage}.`
+  throw new UsageError('another release has been published meanwhile')
 }
 
 /** Operators refuse a stopped app at once, and serve a started one from finality on. */
