@@ -37,7 +37,9 @@ export type Goal = {
 export const replacesPods = ({ kind }: Expected): boolean => !NEVER_REPLACING.includes(kind)
 
 const hasCondition = ({ status }: Workload, ...types: string[]) =>
-  status.conditions.find((one) => types.includes(one.type) && one.status === 'True')
+  status.conditions.find(
+    (condition) => types.includes(condition.type) && condition.status === 'True',
+  )
 
 export function readGoal({ kind, replicas }: Expected, workload: Workload): Goal {
   const { metadata, spec, status } = workload
@@ -129,53 +131,81 @@ export function listHeldPods(
 ): Obstacle[] {
   const { kind, name, kubectl } = expected
   const { spec } = workload
-  const title = `${kind} ${name}`
-  const hold = (
-    pods: readonly Pod[],
-    why: string,
-    patience?: number,
-    remedy?: string,
-  ): Obstacle[] => {
-    if (pods.length === 0) return []
-    const names = pods.map(({ metadata }) => metadata.name).sort()
-    const isLast = isRestUp && pods.length === outdated.length
-    return [
-      {
-        id: `held ${why}`,
-        text: `${listNames(names)} outdated, and Kubernetes does not replace ${names.length > 1 ? 'them' : 'it'}: ${why}.`,
-        next: `${remedy ?? `Run "${kubectl(`delete pod ${names.slice(0, MAX_NAMED).join(' ')}`)}"`}, then deploy again.`,
-        patienceSeconds: patience ?? (isLast ? 0 : UNTIL_TIMEOUT),
-      },
-    ]
+  const report = (hold: Hold): Obstacle[] => {
+    if (hold.pods.length === 0) return []
+    const isLastObstacle = isRestUp && hold.pods.length === outdated.length
+    return [describeHold(expected, hold, isLastObstacle)]
   }
-  if (!replacesPods(expected)) return hold(outdated, `a ${kind} is not rolled out`, 0)
+
+  if (!replacesPods(expected))
+    return report({ pods: outdated, why: `a ${kind} is not rolled out`, patienceSeconds: 0 })
+
   if (spec.paused && (outdated.length > 0 || !readGoal(expected, workload).isUpdated)) {
-    const text = `${title} is paused, so Kubernetes does not replace its pods.`
+    const text = `${kind} ${name} is paused, so Kubernetes does not replace its pods.`
     const next = `Run "${kubectl(`rollout resume ${kind}/${name}`)}", then deploy again.`
     return [{ id: 'paused', text, next, patienceSeconds: 0 }]
   }
+
   if (spec.updateStrategy?.type === 'OnDelete')
-    return hold(outdated, `${title} has the update strategy OnDelete`)
+    return report({ pods: outdated, why: `${kind} ${name} has the update strategy OnDelete` })
+
   if (kind !== 'StatefulSet') return []
+  return listStatefulSetHolds(name, workload, outdated, events).flatMap(report)
+}
+
+/** Outdated pods that the controller keeps for the same reason. */
+type Hold = {
+  pods: readonly Pod[]
+  why: string
+  /** Default: for as long as anything else is left to wait for. */
+  patienceSeconds?: number
+  /** Default: to delete the pods. */
+  remedy?: string
+}
+
+function listStatefulSetHolds(
+  name: string,
+  { spec }: Workload,
+  outdated: readonly Pod[],
+  events: readonly Event[],
+): Hold[] {
   const partition = spec.updateStrategy?.rollingUpdate?.partition ?? 0
   const firstUpdated = (spec.ordinals?.start ?? 0) + partition
-  const isBelow = (pod: Pod): boolean => Number(pod.metadata.name.split('-').at(-1)) < firstUpdated
-  const unready = outdated.filter((pod) => !isBelow(pod) && !isReady(pod))
+  const isBelowPartition = (pod: Pod): boolean =>
+    Number(pod.metadata.name.split('-').at(-1)) < firstUpdated
+
+  const unready = outdated.filter((pod) => !isBelowPartition(pod) && !isReady(pod))
   const failing = unready.filter((pod) => listPodObstacles(pod, events).length > 0)
   // A readiness gate reports no cause.
   const stuck = failing.length > 0 ? failing : unready.filter(hasRunningContainer)
   // With Parallel, the controller replaces some pods that are not ready, depending on maxUnavailable.
   const isCertain = spec.podManagementPolicy !== 'Parallel' && failing.length > 0
-  const patience = isCertain ? STUCK_SECONDS : RETRY_SECONDS
+
   return [
-    ...hold(
-      outdated.filter(isBelow),
-      `${title} has the partition ${partition}`,
-      undefined,
-      'Lower the partition',
-    ),
-    ...hold(stuck, 'a StatefulSet waits until its pods are ready', patience),
+    {
+      pods: outdated.filter(isBelowPartition),
+      why: `StatefulSet ${name} has the partition ${partition}`,
+      remedy: 'Lower the partition',
+    },
+    {
+      pods: stuck,
+      why: 'a StatefulSet waits until its pods are ready',
+      patienceSeconds: isCertain ? STUCK_SECONDS : RETRY_SECONDS,
+    },
   ]
+}
+
+function describeHold({ kubectl }: Expected, hold: Hold, isLastObstacle: boolean): Obstacle {
+  const names = hold.pods.map(({ metadata }) => metadata.name).sort()
+  const pronoun = names.length > 1 ? 'them' : 'it'
+  const deletion = `delete pod ${names.slice(0, MAX_NAMED).join(' ')}`
+  const remedy = hold.remedy ?? `Run "${kubectl(deletion)}"`
+  return {
+    id: `held ${hold.why}`,
+    text: `${listNames(names)} outdated, and Kubernetes does not replace ${pronoun}: ${hold.why}.`,
+    next: `${remedy}, then deploy again.`,
+    patienceSeconds: hold.patienceSeconds ?? (isLastObstacle ? 0 : UNTIL_TIMEOUT),
+  }
 }
 
 const MAX_NAMED = 8
@@ -203,24 +233,18 @@ export function listControllerObstacles(
 ): Obstacle[] {
   const { kind, name, kubectl } = expected
   const { spec, status } = workload
-  const report = (
-    { reason, message }: Pick<Event, 'reason' | 'message'>,
-    patienceSeconds: number,
-  ): Obstacle => ({
-    id: `controller ${reason}`,
-    cause: `${reason} ${causeOf(message.replace('Error creating: ', ''))}`,
-    text: quote(`${kind} ${name}, ${reason}: ${message}`),
-    patienceSeconds,
-  })
+
   if (spec.template && expected.originOf(spec.template.metadata.annotations) !== 'current') {
     const text = `${kind} ${name} no longer has this release: somebody else has changed it.`
     return [{ id: 'overwritten', text, next: OTHER_MANAGER, patienceSeconds: 0 }]
   }
+
   const failed = kind === 'Job' ? hasCondition(workload, 'Failed', 'FailureTarget') : undefined
   if (failed !== undefined) {
     const next = `Correct the cause, run "${kubectl(`delete job ${name}`)}", and deploy again.`
-    return [{ ...report(failed, 0), next }]
+    return [{ ...describeFailure(expected, failed, 0), next }]
   }
+
   if (!lacksPods) return []
   if (kind === 'DaemonSet' && status.desiredNumberScheduled === 0) {
     const text = `DaemonSet ${name} matches no node.`
@@ -231,18 +255,43 @@ export function listControllerObstacles(
     const text = `${kind} ${name} has no replica: somebody else has scaled it down.`
     return [{ id: 'scaled down', text, next: OTHER_MANAGER, patienceSeconds: 0 }]
   }
-  const refusal = hasCondition(workload, 'ReplicaFailure')
-  const reportRefusal = (cause: Pick<Event, 'reason' | 'message'>): Obstacle =>
+
+  return listCreationFailures(expected, workload, events, createdAt).map((failure) =>
     isMoving
-      ? { ...report(cause, UNTIL_TIMEOUT), id: `deferred ${cause.reason}` }
-      : report(cause, RETRY_SECONDS)
-  if (refusal !== undefined) return [reportRefusal(refusal)]
+      ? { ...describeFailure(expected, failure, UNTIL_TIMEOUT), id: `deferred ${failure.reason}` }
+      : describeFailure(expected, failure, RETRY_SECONDS),
+  )
+}
+
+type Failure = Pick<Event, 'reason' | 'message'>
+
+/** Why the controller cannot create a pod: from its condition, or else from its recent events. */
+function listCreationFailures(
+  { kind, name }: Expected,
+  workload: Workload,
+  events: readonly Event[],
+  createdAt: number,
+): Failure[] {
+  const condition = hasCondition(workload, 'ReplicaFailure')
+  if (condition !== undefined) return [condition]
+
   const since = Math.max(changedAtOf(workload), createdAt + 1)
-  const recent = events.filter(({ involvedObject: its, reason, time = since }) => {
+  const recent = events.filter(({ involvedObject: object, reason, time = since }) => {
     const isOwn = INDIRECT.includes(kind)
-      ? its.kind === 'ReplicaSet' && its.name.replace(/-[^-]+$/, '') === name
-      : its.kind === kind && its.name === name
+      ? object.kind === 'ReplicaSet' && object.name.replace(/-[^-]+$/, '') === name
+      : object.kind === kind && object.name === name
     return isOwn && reason === 'FailedCreate' && time >= since
   })
-  return latestOfEachReason(recent).map(reportRefusal)
+  return latestOfEachReason(recent)
 }
+
+const describeFailure = (
+  { kind, name }: Expected,
+  { reason, message }: Failure,
+  patienceSeconds: number,
+): Obstacle => ({
+  id: `controller ${reason}`,
+  cause: `${reason} ${causeOf(message.replace('Error creating: ', ''))}`,
+  text: quote(`${kind} ${name}, ${reason}: ${message}`),
+  patienceSeconds,
+})

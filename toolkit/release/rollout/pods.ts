@@ -6,6 +6,8 @@ import { quote } from './quote.ts'
 
 const STARTING: readonly string[] = ['ContainerCreating', 'PodInitializing']
 const PULL_FAILURES: readonly string[] = ['ErrImagePull', 'ImagePullBackOff']
+/** A container that is stuck for any other reason has a newer cause than its last exit. */
+const WAITING_AFTER_EXIT: readonly string[] = ['CrashLoopBackOff', 'RunContainerError']
 /** Kata's runtime has given up on a container, in the words of its versions. */
 export const TIMED_OUT: RegExp = /deadline ?exceeded|create container timeout|Request timed out/i
 const SLOW_START =
@@ -33,7 +35,7 @@ export const isTerminating = (pod: Pod): boolean => pod.metadata.deletionTimesta
 export const isReady = (pod: Pod): boolean => conditionOf(pod, 'Ready')?.status === 'True'
 
 const conditionOf = ({ status }: Pod, type: string) =>
-  status.conditions.find((one) => one.type === type)
+  status.conditions.find((condition) => condition.type === type)
 
 export const containersOf = ({ status }: Pod): ContainerStatus[] => [
   ...status.initContainerStatuses,
@@ -86,7 +88,9 @@ export function readyPeriodOf(pod: Pod): ReadyPeriod | undefined {
 /** @returns Why a pod is not up, or why it restarted last. */
 export function listPodObstacles(pod: Pod, events: readonly Event[]): Obstacle[] {
   const { name } = pod.metadata
-  const containers = containersOf(pod).flatMap((one) => describeContainer(pod, one) ?? [])
+  const containers = containersOf(pod).flatMap(
+    (container) => describeContainer(pod, container) ?? [],
+  )
   const ofPod = (kind: string, message: string): Obstacle => ({
     id: `${idOf(pod)}/${kind}`,
     cause: `${kind} ${causeOf(message)}`,
@@ -107,9 +111,9 @@ export function listPodObstacles(pod: Pod, events: readonly Event[]): Obstacle[]
   const own = eventsOf(events, 'Pod', name).filter(
     ({ involvedObject: { uid } }) => (uid ?? idOf(pod)) === idOf(pod),
   )
-  const warnings = isReady(pod) ? [] : latestOfEachReason(own).filter((one) => !isKnown(one))
+  const warnings = isReady(pod) ? [] : latestOfEachReason(own).filter((event) => !isKnown(event))
   return [
-    ...warnings.map((one) => ofPod(one.reason, one.message)),
+    ...warnings.map((event) => ofPod(event.reason, event.message)),
     ...(scheduled?.status === 'False' ? [ofPod(scheduled.reason, scheduled.message)] : []),
     ...(phase === 'Failed' && reason !== '' ? [ofPod(reason, message)] : []),
     ...containers,
@@ -136,43 +140,76 @@ export function eventsOf(events: readonly Event[], kind: string, name: string): 
 
 export function latestOfEachReason(events: readonly Event[]): Event[] {
   const oldestFirst = events.toSorted((a, b) => (a.time ?? 0) - (b.time ?? 0))
-  return [...new Map(oldestFirst.map((one) => [one.reason, one])).values()]
+  return [...new Map(oldestFirst.map((event) => [event.reason, event])).values()]
 }
 
-function describeContainer(
-  pod: Pod,
-  { name, state, lastState, restartCount = 0 }: ContainerStatus,
-): Obstacle | undefined {
-  const { waiting, running, terminated } = state
-  const isStuck = waiting !== undefined && !STARTING.includes(waiting.reason)
-  const isDown = isStuck || Boolean(terminated?.exitCode)
-  // Any other waiting state has a newer cause than the last exit.
-  const showsExit = !isStuck || ['CrashLoopBackOff', 'RunContainerError'].includes(waiting.reason)
-  const exit = showsExit ? (terminated ?? lastState.terminated) : undefined
-  // `lastState` is empty if the kubelet removed the last attempt while Kata was creating the next.
-  const hasRestarted = restartCount > 0 || lastState.terminated !== undefined
+/** @returns `undefined` for a container that is neither down nor in a crash loop. */
+function describeContainer(pod: Pod, container: ContainerStatus): Obstacle | undefined {
+  const { name, state, restartCount = 0 } = container
+  const isDown = isStuck(container) || Boolean(state.terminated?.exitCode)
   // Between two attempts of a crash loop, the container is up, or has ended without an error.
-  if (!isDown && (!hasRestarted || isFinished(pod))) return undefined
-  const what = waiting?.reason ?? (running ? 'restarted' : exit?.reason) ?? ''
-  const killed = exit?.reason === 'OOMKilled' && what !== exit.reason ? ' (OOMKilled)' : ''
-  const why = exit
-    ? `exit code ${exit.exitCode}${killed} ${exit.message}`
-    : waiting?.message || (hasRestarted ? `attempt ${restartCount + 1}` : '')
-  const isPull = PULL_FAILURES.includes(what)
+  const mayBeLooping = wasRestarted(container) && !isFinished(pod)
+  if (!isDown && !mayBeLooping) return undefined
+
+  const { exit, reason, detail, hasTimedOut, hasCrashed } = diagnose(container)
+  const isPullFailure = PULL_FAILURES.includes(reason)
   // The guest goes on pulling a large image after Kata's timeout, and a later attempt starts it.
-  const isSlow = (exit === undefined || exit.reason === 'StartError') && TIMED_OUT.test(why)
-  const hasCrashed = exit ? exit.reason !== 'StartError' : hasRestarted && showsExit && !isSlow
-  return {
+  const isSlowStart = hasTimedOut && !isPullFailure
+  const awaitsRetry = isDown && !isFinished(pod)
+  const cause = isPullFailure ? 'pull' : `${exit?.exitCode} ${causeOf(detail)}`
+
+  const obstacle: Obstacle = {
     // The time of a slow pull does not count against the container's first crash.
-    id: `${idOf(pod)}/container/${name}/${isSlow && !isPull ? 'slow' : 'down'}`,
+    id: `${idOf(pod)}/container/${name}/${isSlowStart ? 'slow' : 'down'}`,
     container: name,
-    cause: `${name} ${isPull ? 'pull' : `${exit?.exitCode} ${causeOf(why)}`}`,
-    text: quote(`Pod ${pod.metadata.name}, container ${name}: ${what}, ${why}`),
-    ...(isSlow && !isPull && { next: SLOW_START }),
-    ...(why.includes(GUARD_FAILED) && { next: OLD_GUEST }),
-    ...(hasCrashed && { crashed: name }),
-    ...(isDown && exit && !isFinished(pod) && { failedAttempt: restartCount }),
-    patienceSeconds:
-      isDown && !isFinished(pod) && (isPull || !isSlow) ? RETRY_SECONDS : UNTIL_TIMEOUT,
+    cause: `${name} ${cause}`,
+    text: quote(`Pod ${pod.metadata.name}, container ${name}: ${reason}, ${detail}`),
+    patienceSeconds: awaitsRetry && !isSlowStart ? RETRY_SECONDS : UNTIL_TIMEOUT,
   }
+  if (detail.includes(GUARD_FAILED)) obstacle.next = OLD_GUEST
+  else if (isSlowStart) obstacle.next = SLOW_START
+  if (hasCrashed) obstacle.crashed = name
+  if (awaitsRetry && exit) obstacle.failedAttempt = restartCount
+  return obstacle
+}
+
+const isStuck = ({ state: { waiting } }: ContainerStatus): boolean =>
+  waiting !== undefined && !STARTING.includes(waiting.reason)
+
+/** `lastState` is empty if the kubelet removed the last attempt while Kata was creating the next. */
+const wasRestarted = ({ lastState, restartCount = 0 }: ContainerStatus): boolean =>
+  restartCount > 0 || lastState.terminated !== undefined
+
+type Exit = NonNullable<ContainerStatus['state']['terminated']>
+
+type Diagnosis = {
+  /** The last exit, if it explains the container's state. */
+  exit: Exit | undefined
+  /** One word, such as `CrashLoopBackOff`. */
+  reason: string
+  detail: string
+  /** Kata gave up before the program ran. */
+  hasTimedOut: boolean
+  /** The program ran, and ended. */
+  hasCrashed: boolean
+}
+
+function diagnose(container: ContainerStatus): Diagnosis {
+  const { waiting, running, terminated } = container.state
+  const isCausedByExit = !isStuck(container) || WAITING_AFTER_EXIT.includes(waiting?.reason ?? '')
+  const exit = isCausedByExit ? (terminated ?? container.lastState.terminated) : undefined
+  const reason = waiting?.reason ?? (running ? 'restarted' : exit?.reason) ?? ''
+
+  if (exit) {
+    const killed = exit.reason === 'OOMKilled' && reason !== exit.reason ? ' (OOMKilled)' : ''
+    const detail = `exit code ${exit.exitCode}${killed} ${exit.message}`
+    const hasCrashed = exit.reason !== 'StartError'
+    return { exit, reason, detail, hasTimedOut: !hasCrashed && TIMED_OUT.test(detail), hasCrashed }
+  }
+
+  const attempt = (container.restartCount ?? 0) + 1
+  const detail = waiting?.message || (wasRestarted(container) ? `attempt ${attempt}` : '')
+  const hasTimedOut = TIMED_OUT.test(detail)
+  const hasCrashed = wasRestarted(container) && isCausedByExit && !hasTimedOut
+  return { exit, reason, detail, hasTimedOut, hasCrashed }
 }

@@ -116,29 +116,39 @@ type SortedPods = {
   strays: Pod[]
 }
 
-/** Each list has the newest pod first. Finished pods count only where they are the result. */
-function sortPods({ expected, workload, pods }: RolloutFacts): SortedPods {
+/** Each list has the newest pod first. */
+function sortPods(facts: RolloutFacts): SortedPods {
   const sorted: SortedPods = { current: [], outdated: [], leaving: [], failed: [], strays: [] }
-  const classify = (pod: Pod): keyof SortedPods | undefined => {
-    const origin = expected.originOf(pod.metadata.annotations)
-    const isOwn = owns(expected, workload, pod)
-    if (!isOwn && origin !== 'earlier') return undefined
-    const isCurrent = isOwn && isUpToDate(expected, workload, pod)
-    if (isFinished(pod)) {
-      if (!isCurrent) return undefined
-      if (runsOnce(expected)) return hasSucceeded(pod) ? 'current' : 'failed'
-      const isNew = pod.metadata.creationTimestamp >= changedAtOf(workload)
-      return isNew && !hasSucceeded(pod) ? 'failed' : undefined
-    }
-    if (isTerminating(pod)) return origin === 'current' ? undefined : 'leaving'
-    if (!isOwn) return 'strays'
-    return isCurrent ? 'current' : 'outdated'
-  }
   const byAge = (a: Pod, b: Pod): number =>
     b.metadata.creationTimestamp - a.metadata.creationTimestamp
-  for (const pod of pods.toSorted(byAge)) {
-    const list = classify(pod)
+  for (const pod of facts.pods.toSorted(byAge)) {
+    const list = classifyPod(facts, pod)
     if (list !== undefined) sorted[list].push(pod)
   }
   return sorted
+}
+
+/** @returns `undefined` for a pod that says nothing about this rollout. */
+function classifyPod(facts: RolloutFacts, pod: Pod): keyof SortedPods | undefined {
+  const { expected, workload } = facts
+  const origin = expected.originOf(pod.metadata.annotations)
+  const isOwn = owns(expected, workload, pod)
+  if (!isOwn && origin !== 'earlier') return undefined
+
+  const isCurrent = isOwn && isUpToDate(expected, workload, pod)
+  if (isFinished(pod)) return isCurrent ? classifyFinishedPod(facts, pod) : undefined
+  if (isTerminating(pod)) return origin === 'current' ? undefined : 'leaving'
+  if (!isOwn) return 'strays'
+  return isCurrent ? 'current' : 'outdated'
+}
+
+/** A finished pod is the result of a Job or a Pod. With other kinds, only a new failure counts. */
+function classifyFinishedPod(
+  { expected, workload }: RolloutFacts,
+  pod: Pod,
+): keyof SortedPods | undefined {
+  if (runsOnce(expected)) return hasSucceeded(pod) ? 'current' : 'failed'
+
+  const isNew = pod.metadata.creationTimestamp >= changedAtOf(workload)
+  return isNew && !hasSucceeded(pod) ? 'failed' : undefined
 }

@@ -51,52 +51,89 @@ export async function watchRollout(
   const crashes = trackEarlierCrashes(deps.change)
   const obstacleAges = createAges()
   const records = pollRecords(deps.readRecords, seconds)
-  const shown = new Set<string>()
-  const isNews = (one: Obstacle): boolean => !shown.has(one.cause ?? one.id)
+  const notices = createNotices(deps.onObstacle)
+
   const isOverdue = ({ id, patienceSeconds }: Obstacle): boolean =>
     obstacleAges.of(id) >= patienceSeconds
+  const endsWatch = (verdict: RolloutVerdict, elapsed: number): boolean =>
+    isSuccess(verdict) ||
+    isLate(verdict, elapsed - timeoutSeconds) ||
+    verdict.obstacles.some(isOverdue)
+
+  /** Adds an observation to the history of pods and obstacles, and decides on it. */
+  async function judge(
+    seen: Observation,
+    elapsed: number,
+    isPending: boolean,
+  ): Promise<RolloutVerdict> {
+    if (isClusterState(seen)) crashes.update(elapsed, seen.pods, isPending)
+    const hasNewStart = isClusterState(seen) && uptimes.update(elapsed, seen)
+    if (hasNewStart) records.expire()
+
+    const history = { upSecondsOf: uptimes.of, isEarlierCrash: crashes.has }
+    const decide = (known: KeyRecords | NoRecords): RolloutVerdict =>
+      isClusterState(seen) ? decideRollout({ ...seen, expected, records: known, ...history }) : seen
+    let verdict = decide(records.latest())
+
+    // Records from before this state of the cluster can prove a grant, but not the lack of one.
+    const newlyLacksKey =
+      verdict.status === 'no-key' && (hasNewStart || verdict.obstacles.some(notices.isNew))
+    if (verdict.status !== 'deployed' && (endsWatch(verdict, elapsed) || newlyLacksKey))
+      verdict = decide(await records.readAnew())
+
+    obstacleAges.update(
+      elapsed,
+      verdict.obstacles.map(({ id }) => [id, 0]),
+    )
+    return verdict
+  }
+
   let isWide = false
   while (!signal.aborted) {
     const polledAt = seconds()
     records.refresh()
     const seen = await deps.observe(isWide)
-    const isPending = 'pods' in seen && (await isChangePending(deps, seen))
+    const isPending = isClusterState(seen) && (await isChangePending(deps, seen))
     if (signal.aborted) break
-    const elapsed = seconds() - startedAt
-    if ('pods' in seen) crashes.update(elapsed, seen.pods, isPending)
-    const history = { upSecondsOf: uptimes.of, isEarlierCrash: crashes.has }
-    const hasNewStart = 'pods' in seen && uptimes.update(elapsed, seen)
-    if (hasNewStart) records.expire()
-    const decide = (known: KeyRecords | NoRecords): RolloutVerdict =>
-      'pods' in seen ? decideRollout({ ...seen, expected, records: known, ...history }) : seen
-    const ends = (one: RolloutVerdict): boolean =>
-      isSuccess(one) || isLate(one, elapsed - timeoutSeconds) || one.obstacles.some(isOverdue)
 
-    let verdict = decide(records.latest())
-    // Records from before this state of the cluster can prove a grant, but not the lack of one.
-    const newlyLacksKey =
-      verdict.status === 'no-key' && (hasNewStart || verdict.obstacles.some(isNews))
-    if (verdict.status !== 'deployed' && (ends(verdict) || newlyLacksKey))
-      verdict = decide(await records.readAnew())
-    obstacleAges.update(
-      elapsed,
-      verdict.obstacles.map(({ id }) => [id, 0]),
-    )
+    const elapsed = seconds() - startedAt
+    const verdict = await judge(seen, elapsed, isPending)
+    // Success needs a look at the whole namespace, where pods of an earlier release may still run.
     if (isSuccess(verdict) && !isWide) {
       isWide = true
       continue
     }
-    const pods = 'pods' in seen ? seen.pods : []
-    if (ends(verdict)) return { status: verdict.status, reasons: explain(verdict, isOverdue), pods }
-    for (const obstacle of verdict.obstacles)
-      if (isNews(obstacle) && shown.size < MAX_NOTICES) {
-        shown.add(obstacle.cause ?? obstacle.id)
-        deps.onObstacle(obstacle.text)
-      }
+    if (endsWatch(verdict, elapsed)) {
+      const pods = isClusterState(seen) ? seen.pods : []
+      return { status: verdict.status, reasons: explain(verdict, isOverdue), pods }
+    }
+
+    for (const obstacle of verdict.obstacles) notices.showOnce(obstacle)
     deps.onProgress(elapsed, verdict.summary)
     await deps.sleep(Math.max(POLL_SECONDS / 3, polledAt + POLL_SECONDS - seconds()))
   }
   return { status: 'interrupted', reasons: [], pods: [] }
+}
+
+const isClusterState = (seen: Observation): seen is ClusterState => 'pods' in seen
+
+type Notices = {
+  /** No obstacle with this cause has been shown. */
+  isNew: (obstacle: Obstacle) => boolean
+  showOnce: (obstacle: Obstacle) => void
+}
+
+function createNotices(show: (line: string) => void): Notices {
+  const shown = new Set<string>()
+  const isNew = ({ cause, id }: Obstacle): boolean => !shown.has(cause ?? id)
+  return {
+    isNew,
+    showOnce(obstacle) {
+      if (!isNew(obstacle) || shown.size >= MAX_NOTICES) return
+      shown.add(obstacle.cause ?? obstacle.id)
+      show(obstacle.text)
+    },
+  }
 }
 
 async function isChangePending(
@@ -114,15 +151,18 @@ const isLate = ({ settlesWithinSeconds: more }: RolloutVerdict, sinceTimeout: nu
   sinceTimeout >= (more === undefined ? 0 : more + 2 * POLL_SECONDS)
 
 /** The state, each cause once, the next step, and how to read the log of a container that crashed. */
-function explain(verdict: RolloutVerdict, isOverdue: (one: Obstacle) => boolean): string[] {
+function explain(verdict: RolloutVerdict, isOverdue: (obstacle: Obstacle) => boolean): string[] {
   const { status, summary, obstacles } = verdict
   if (status === 'deployed') return []
   if (status === 'applied')
     return [summary, ...obstacles.slice(-MAX_REASONS).map(({ text }) => text)]
-  const ordered = [...obstacles.filter((one) => !isOverdue(one)), ...obstacles.filter(isOverdue)]
-  const causes = new Map(ordered.map((one) => [one.cause ?? one.id, one.text]))
-  const next = ordered.findLast((one) => one.next !== undefined)?.next
-  const log = ordered.flatMap((one) => one.log ?? []).slice(-1)
+  const ordered = [
+    ...obstacles.filter((obstacle) => !isOverdue(obstacle)),
+    ...obstacles.filter(isOverdue),
+  ]
+  const causes = new Map(ordered.map((obstacle) => [obstacle.cause ?? obstacle.id, obstacle.text]))
+  const next = ordered.findLast((obstacle) => obstacle.next !== undefined)?.next
+  const log = ordered.flatMap((obstacle) => obstacle.log ?? []).slice(-1)
   const step = next ?? (obstacles.length > 0 ? NEXT_STEP : KEEP_WAITING)
   return [summary, ...[...causes.values()].slice(-MAX_REASONS), [step, ...log].join(' ')]
 }
