@@ -1,6 +1,29 @@
 /**
  * Converts a Compose file into `pod.yaml`. Each key is converted, named as a difference, or named
  * as an obstacle. Pure. Source: the Compose specification, and compose-go.
+ *
+ * The way from the user's files to `pod.yaml`. `release/env/compose/follow.ts` runs these steps, and
+ * its folder does their I/O:
+ *
+ * 1. `earlier.ts` collects what must stay as it is: names, data folders, and which files are sealed.
+ * 2. `convertCompose` reads the Compose file (`yaml.ts`), `.env` (`dotenv.ts`) and the mounted files
+ *    (`files.ts`). Its caller repeats it until every file and image that it asks for has been loaded.
+ * 3. Each service becomes a container. A `Reader` collects the obstacles and differences, and a
+ *    marker stands for each secret (`secrets.ts`) until `sealing.ts` writes the secret's name.
+ * 4. `manifest.ts` builds the Kubernetes objects, and `format.ts` writes them as YAML.
+ * 5. `merge-manifest.ts` merges that text into `pod.yaml`, and keeps the user's edits.
+ * 6. The caller seals the secrets, and writes the lock.
+ *
+ * Terms:
+ *
+ * - The *lock* is the committed record of the last conversion: what it read, and the manifest that it
+ *   produced. That manifest is the base of the next merge (`lock.ts`).
+ * - A *source* is a local file or folder that a conversion reads, such as `conf/app.ini`. A command
+ *   that does not convert compares the sources with the lock, to notice edits (`sources.ts`).
+ * - An *answer* says whether a mounted file is sealed or public. The user gives it at a prompt, or
+ *   lists the file under `secrets` or `configs`. The lock keeps it (`visibility.ts`).
+ * - An *adoption* is the conversion of an app that has a `pod.yaml` but no lock. The merge then has
+ *   no recorded base, so `adoption.ts` constructs one.
  * @module
  */
 import type { ImageConfig } from '../../policy/prepare/container.ts'
@@ -13,12 +36,13 @@ import { reportDataKeys } from './data-keys.ts'
 import { describeDifferences, LASTING } from './differences.ts'
 import { convertHostname } from './hostname.ts'
 import { convertHosts } from './hosts.ts'
-import { convertImage } from './images.ts'
+import type { ReadImage } from './image-volumes.ts'
+import { convertImage, type Image } from './images.ts'
 import { formatManifest, ifAny, protocolOf } from './manifest.ts'
 import { convertPorts, isBehindSidecar, type Published } from './ports.ts'
 import { loadPrivateFiles } from './private-files.ts'
 import type { Earlier, Project } from './project.ts'
-import { type Obstacle, Reader } from './reader.ts'
+import { type Fields, type Obstacle, Reader } from './reader.ts'
 import { type Reading, readingOf } from './reading.ts'
 import { assignNames, type NamedSecret } from './secret-names.ts'
 import { listServices, type Service } from './services.ts'
@@ -34,8 +58,8 @@ import { orderDependencies, reportOrder, reportRestarts } from './start.ts'
 import { listUnanswered, markPrograms, type Unanswered } from './unanswered.ts'
 import { formatVariables, importDotenv, loadDotenv, readVariables } from './variables.ts'
 import { checkStraySecrets, sealCopies } from './visibility.ts'
-import { convertVolumes, mountsClaim } from './volumes.ts'
-import { MERGE_FIRST, parseYaml, SyntaxFault } from './yaml.ts'
+import { convertVolumes, mountsClaim, type Storage } from './volumes.ts'
+import { MERGE_FIRST, type Node, parseYaml, SyntaxFault } from './yaml.ts'
 
 export type Conversion = {
   /** The Deployment's name. */
@@ -60,6 +84,8 @@ export type Attempt = {
   unanswered?: Unanswered
 } & (Conversion | { obstacles: Obstacle[] })
 type Draft = Omit<Conversion, 'secrets' | 'differences' | 'lasting'>
+type Images = ReadonlyMap<Service, Image & ReadImage>
+type Containers = ReadonlyMap<Service, object>
 
 const NOTHING_EARLIER: Earlier = {
   locked: [],
@@ -93,16 +119,21 @@ export function convertCompose(project: Project): Attempt {
   // One mount may have pinned a file that a later mount seals.
   if ([...sources.values()].some(({ id, fingerprint }) => fingerprint && sealedFiles.has(id)))
     return convertCompose({ ...project, earlier: { ...earlier, sealedFiles: [...sealedFiles] } })
+
   if (isRefused) return refusalOf(first)
   const unanswered = listUnanswered(first)
   for (const file of unanswered?.files ?? [])
     first.refuse(file, `List ${file.written} under "secrets" or "configs".`)
   if (unanswered) return { ...refusalOf(first), unanswered }
+
   const secrets = assignNames([...first.secrets.named.values()], earlier)
-  const names = secrets.flatMap(({ name, origins }) => origins.map((one) => [one, name] as const))
+  const names = secrets.flatMap(({ name, origins }) =>
+    origins.map((origin) => [origin, name] as const),
+  )
   const root = new Reader(project, new Map(names))
   const draft = attempt(root)
   if (draft === undefined) return refusalOf(root)
+
   for (const { name, value, origins, source } of secrets)
     if (value !== undefined && !origins.includes(variableOrigin(name)))
       root.differ('sealed', `${name} (${source})`)
@@ -122,7 +153,9 @@ function attempt(root: Reader): Draft | undefined {
 }
 
 function refusalOf(root: Reader): Attempt {
-  const distinct = new Map(root.findings.obstacles.map((one) => [JSON.stringify(one), one]))
+  const distinct = new Map(
+    root.findings.obstacles.map((obstacle) => [JSON.stringify(obstacle), obstacle]),
+  )
   const obstacles = [...distinct.values()].sort((a, b) => a.line - b.line)
   return { obstacles, reading: readingOf(root) }
 }
@@ -130,6 +163,55 @@ function refusalOf(root: Reader): Attempt {
 function convert(root: Reader): Draft | undefined {
   const { project } = root
   const file = parseYaml(project.text)
+  const top = readTopLevel(root, file)
+  if (top === undefined) return undefined
+
+  loadPrivateFiles(root, top)
+  const services = listServices(root, root.entries(top.services))
+  if (services.length === 0 && !top.include)
+    root.refuse(top.services ?? file, 'No service would run.')
+  const name = project.nameOf(root.findings.projectName)
+  const images = convertImages(project, services)
+
+  // What the services share comes first, because their containers refer to it.
+  const ports = convertPorts(root, services, top.networks, (service) => images.get(service)?.config)
+  const hostAliases = convertHosts(root, services, top.networks)
+  const storage = convertVolumes(root, images, top, name)
+  const hostname = convertHostname(root, services, storage)
+  const { containers, settings } = convertContainers(images, ports, storage)
+
+  checkPrograms(containers, images)
+  sealCopies(root)
+  checkStraySecrets(root)
+  reportOrder(services)
+  reportLargeUserData(root, containers, storage)
+  importDotenv(root)
+
+  const toContainers = (list: readonly Service[]): object[] =>
+    list.flatMap((service) => containers.get(service) ?? [])
+  const manifest = formatManifest({
+    name,
+    hostname,
+    hostAliases,
+    settings,
+    storage,
+    ports: ports.filter((port) => !isBehindSidecar(root, port)),
+    isOwnHosts: project.isOwnHosts,
+    hasDotenv: root.dotenv.size > 0,
+    containers: toContainers(services.filter(({ role }) => role === 'main')),
+    initContainers: toContainers(orderDependencies(services)),
+  })
+  return {
+    name,
+    manifest,
+    hasExecProbes: root.findings.differences.has('exec'),
+    imageVolumes: storage.imageVolumes,
+    imageFlags: [...images.values()].flatMap(({ flag }) => flag ?? []),
+  }
+}
+
+/** Also loads `.env`, to which the keys may refer. @returns `undefined` if the whole file is refused. */
+function readTopLevel(root: Reader, file: Node): Fields<(typeof TOP_KEYS)[number]> | undefined {
   if (!['services', 'include'].some((key) => file.entries?.has(key)))
     return root.refuse(
       file,
@@ -141,74 +223,60 @@ function convert(root: Reader): Draft | undefined {
       simulatorMark,
       'This file has the simulator’s settings, and may have its secrets. Merge your Compose files again, without "sim run".',
     )
+
   loadDotenv(root)
   const top = root.fields(file, TOP_KEYS)
   if (top.include) root.refuse(top.include, `include is not supported. ${MERGE_FIRST}`)
   root.ignore(top.models)
   if (top.name) root.findings.projectName = root.forManifest(top.name)
   reportOverride(root)
-  loadPrivateFiles(root, top)
-  const services = listServices(root, root.entries(top.services))
-  if (services.length === 0 && !top.include)
-    root.refuse(top.services ?? file, 'No service would run.')
-  const name = project.nameOf(root.findings.projectName)
-  const images = new Map(
-    services.map((one) => {
-      const image = convertImage(one.reader, one.node, one.fields, one.container)
-      return [one, { ...image, config: project.image(image.name, one.fields.user !== undefined) }]
+  return top
+}
+
+function convertImages(project: Project, services: readonly Service[]): Images {
+  return new Map(
+    services.map((service) => {
+      const { reader, node, fields, container } = service
+      const image = convertImage(reader, node, fields, container)
+      const config = project.image(image.name, fields.user !== undefined)
+      return [service, { ...image, config }]
     }),
   )
-  const ports = convertPorts(root, services, top.networks, (one) => images.get(one)?.config)
-  const hostAliases = convertHosts(root, services, top.networks)
-  const storage = convertVolumes(root, images, top, name)
-  const hostname = convertHostname(root, services, storage)
+}
+
+/** `settings` are those that Compose gives to a service, and Kubernetes to the whole pod. */
+function convertContainers(
+  images: Images,
+  ports: readonly Published[],
+  storage: Storage,
+): { containers: Containers; settings: PodSettings } {
   const settings: PodSettings = { sysctls: new Map(), groups: new Set() }
-  const containers = new Map(
-    services.map((one) => {
-      const { name: image = '', config } = images.get(one) ?? {}
-      addPodSettings(one.reader, one.fields, settings)
-      reportDataKeys(one, config, mountsClaim(storage, one))
-      const volumeMounts = ifAny(storage.mounts.get(one) ?? [])
-      return [
-        one,
-        { name: one.container, image, ...convertService(one, config, ports), volumeMounts },
-      ]
-    }),
-  )
-  for (const [one, container] of containers) {
-    const program = programOf(container as PodContainer, images.get(one)?.config)
-    markPrograms(one.reader, program)
-    checkScripts(one.reader, program)
+  const containers = new Map<Service, object>()
+  for (const [service, { name: image, config }] of images) {
+    addPodSettings(service.reader, service.fields, settings)
+    reportDataKeys(service, config, mountsClaim(storage, service))
+
+    const volumeMounts = ifAny(storage.mounts.get(service) ?? [])
+    const converted = convertService(service, config, ports)
+    containers.set(service, { name: service.container, image, ...converted, volumeMounts })
   }
-  sealCopies(root)
-  checkStraySecrets(root)
-  const toContainers = (list: readonly Service[]): object[] =>
-    list.flatMap((one) => containers.get(one) ?? [])
-  reportOrder(services)
+  return { containers, settings }
+}
+
+function checkPrograms(containers: Containers, images: Images): void {
+  for (const [service, container] of containers) {
+    const program = programOf(container as PodContainer, images.get(service)?.config)
+    markPrograms(service.reader, program)
+    checkScripts(service.reader, program)
+  }
+}
+
+function reportLargeUserData(root: Reader, containers: Containers, storage: Storage): void {
   const { bytes, text } = describeLargeParts(
     [...containers.values()] as PodContainer[],
     (container) => storage.pinned.get(container) ?? 0,
   )
-  if (project.isAws && bytes > AWS_ROOM) root.differ('user-data', text)
-  importDotenv(root)
-  return {
-    name,
-    manifest: formatManifest({
-      name,
-      hostname,
-      hostAliases,
-      settings,
-      storage,
-      ports: ports.filter((one) => !isBehindSidecar(root, one)),
-      isOwnHosts: project.isOwnHosts,
-      hasDotenv: root.dotenv.size > 0,
-      containers: toContainers(services.filter(({ role }) => role === 'main')),
-      initContainers: toContainers(orderDependencies(services)),
-    }),
-    hasExecProbes: root.findings.differences.has('exec'),
-    imageVolumes: storage.imageVolumes,
-    imageFlags: [...images.values()].flatMap(({ flag }) => flag ?? []),
-  }
+  if (root.project.isAws && bytes > AWS_ROOM) root.differ('user-data', text)
 }
 
 function reportOverride(root: Reader): void {
@@ -231,16 +299,19 @@ function convertService(
   // Kubernetes allows no hook in an init container.
   if (role === 'init') reader.ignore(fields.post_start, fields.pre_stop)
   const lifecycle = role === 'init' ? undefined : convertHooks(context, fields)
+
   const workingDir = (fields.working_dir && reader.forManifest(fields.working_dir)) || undefined
   if (fields.working_dir && workingDir?.startsWith('/') === false)
     reader.refuse(fields.working_dir, 'working_dir must begin with /.')
-  const own = published.filter((one) => one.service === service)
+
+  const own = published.filter((port) => port.service === service)
   const ports = new Map(
     own.map(({ target, protocol }) => [
       target + protocol,
       { containerPort: target, ...protocolOf(protocol) },
     ]),
   )
+
   reportRestarts(service, image)
   return {
     ...(role === 'sidecar' && { restartPolicy: 'Always' }),

@@ -36,54 +36,81 @@ export type DotenvOptions = {
   onUnset?: (line: number) => void
 }
 
+/** `NAME=value` or `NAME: value`. A line with only a name has no `separator`. */
+type Statement = { name: string; separator: string | undefined; afterSeparator: string }
+
 /** @throws SyntaxFault */
-export function parseDotenv(
-  text: string,
-  { outer, earlier, isRaw = false, onDoubtfulName, onUnset }: DotenvOptions,
-): Map<string, string> {
+export function parseDotenv(text: string, options: DotenvOptions): Map<string, string> {
+  const { outer, isRaw = false, onDoubtfulName } = options
   const values = new Map<string, string>()
   const lines = text.split('\n')
   let room = 2 * MAX_INTERPOLATED
+
   for (let index = 0; index < lines.length; index++) {
     const line = (lines[index] ?? '').trimStart().replace(/^export\s+/, '')
     if (line === '' || line.startsWith('#')) continue
-    const fail = (message: string): never => {
-      throw new SyntaxFault(index + 1, message)
-    }
-    const expand = (value: string): string =>
-      interpolate(value, {
-        get: (name) => {
-          const found = outer?.(name) ?? values.get(name) ?? earlier?.get(name)
-          return found === undefined ? undefined : { text: found, isEmpty: found === '' }
-        },
-        onUnset: () => onUnset?.(index + 1),
-        onFault: fail,
-      })
-    const cut = line.search(isRaw ? /=/ : /[=:]/)
-    const name = (cut < 0 ? line : line.slice(0, cut)).trimEnd()
-    if (!NAME.test(name)) fail('Expected NAME=value.')
-    const written = line.slice(cut + 1).trimStart()
-    if (onDoubtfulName && line[cut] === '=') {
+
+    const { name, separator, afterSeparator } = splitStatement(line, isRaw)
+    const written = afterSeparator.trimStart()
+    if (!NAME.test(name)) fail(index, 'Expected NAME=value.')
+    if (onDoubtfulName && separator === '=') {
       const rating = rateAssignment(name.replaceAll('.', '_'), written.trimEnd(), lines, index)
-      if (rating === 'unknown') fail(MAYBE_KEY)
+      if (rating === 'unknown') fail(index, MAYBE_KEY)
       if (rating === 'unsure') onDoubtfulName(index + 1)
     }
+
+    const expand = (part: string): string => expandVariables(part, index, values, options)
+    const isQuoted = /^["']/.test(written)
     let value: string | undefined
-    if (cut < 0) value = outer?.(name)
-    else if (isRaw) value = line.slice(cut + 1)
-    else if (!/^["']/.test(written)) value = expand((written.split(' #')[0] ?? '').trimEnd())
+    if (separator === undefined) value = outer?.(name)
+    else if (isRaw) value = afterSeparator
+    else if (!isQuoted) value = expand(withoutComment(written))
     else {
-      const quoted = readQuoted(written, lines, index) ?? fail('The quote is not closed.')
+      const quoted = readQuoted(written, lines, index) ?? fail(index, 'The quote is not closed.')
       value = written.startsWith('"') ? expand(replaceEscapes(quoted.value)) : quoted.value
-      // What follows the quote is the next statement.
+      // What follows the closing quote is the next statement, so the loop visits that line again.
       lines[quoted.last] = quoted.rest
       index = quoted.last - 1
     }
+
     room -= value?.length ?? 0
-    if (room < 0) fail(`The values grow beyond ${2 * MAX_INTERPOLATED} characters.`)
+    if (room < 0) fail(index, `The values grow beyond ${2 * MAX_INTERPOLATED} characters.`)
     if (value !== undefined) values.set(name, value)
   }
   return values
+}
+
+function fail(lineIndex: number, message: string): never {
+  throw new SyntaxFault(lineIndex + 1, message)
+}
+
+function splitStatement(line: string, isRaw: boolean): Statement {
+  const cut = line.search(isRaw ? /=/ : /[=:]/)
+  if (cut < 0) return { name: line.trimEnd(), separator: undefined, afterSeparator: '' }
+  return {
+    name: line.slice(0, cut).trimEnd(),
+    separator: line[cut],
+    afterSeparator: line.slice(cut + 1),
+  }
+}
+
+const withoutComment = (written: string): string => (written.split(' #')[0] ?? '').trimEnd()
+
+/** @param values - Of the lines above. */
+function expandVariables(
+  text: string,
+  lineIndex: number,
+  values: ReadonlyMap<string, string>,
+  { outer, earlier, onUnset }: DotenvOptions,
+): string {
+  return interpolate(text, {
+    get: (name) => {
+      const found = outer?.(name) ?? values.get(name) ?? earlier?.get(name)
+      return found === undefined ? undefined : { text: found, isEmpty: found === '' }
+    },
+    onUnset: () => onUnset?.(lineIndex + 1),
+    onFault: (message) => fail(lineIndex, message),
+  })
 }
 
 function readQuoted(

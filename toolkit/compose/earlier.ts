@@ -1,12 +1,13 @@
 /** What a conversion keeps of the earlier ones: names, folders, and which files are sealed. Pure. @module */
-import { listMounts, listSealedFiles } from './earlier-mounts.ts'
+import { type EarlierMount, listMounts, listSealedFiles } from './earlier-mounts.ts'
 import { readEarlierPod } from './earlier-pod.ts'
 import { sealedDotenv } from './edits.ts'
 import { type Lock, manifestOf } from './lock.ts'
 import type { Earlier } from './project.ts'
 import { isBelow, pathOfId, type Source } from './sources.ts'
 
-const PROJECT = /^@local(?:\/@up)*$/
+/** The volume's name for the project's folder, or for a folder above it. */
+const WHOLE_PROJECT = /^@local(?:\/@up)*$/
 
 type App = Pick<Earlier, 'mayPublish'> & {
   lock: Lock | undefined
@@ -19,61 +20,97 @@ type App = Pick<Earlier, 'mayPublish'> & {
   sealed: ReadonlyMap<string, string>
 }
 
-/** Without a lock file, pod.yaml is the only record. */
-export function earlierOf({ lock, folder, manifest, used, sealed, mayPublish }: App): Earlier {
-  const own = listMounts(manifest)
-  if (lock === undefined)
-    return {
-      locked: [],
-      sealed,
-      adopted: used,
-      sealedFiles: listSealedFiles(own),
-      mounts: own,
-      pod: readEarlierPod(lock, manifest, own),
-      dataFolderOf: (_, usual) => own.find(({ subPath }) => subPath === usual)?.subPath,
-      mayPublish: false,
-    }
-  const mounts = listMounts(manifestOf(lock))
-  const converted = listSealedFiles(mounts)
-  const byUser = listSealedFiles(own).filter((id) => !converted.includes(id))
-  const variables = sealedDotenv(lock, sealed)
-  const folders = lock.dataFolders.map(([id, name]) => ({
-    id,
-    name,
-    path: pathOfId(folder, id, variables),
-  }))
-  const pinned = new Map(
-    lock.sources
-      .filter(({ kind }) => kind === 'public' || kind === 'folder')
-      .map(({ id }) => [id, pathOfId(folder, id, variables)]),
+/** A local folder that has been a folder of the volume, where it is called `name`. */
+type DataFolder = { id: string; name: string; path: string | undefined }
+/** A source's absolute path, unless it depends on a variable whose value is unknown. */
+type PathOf = (id: string) => string | undefined
+
+export function earlierOf(app: App): Earlier {
+  const { lock, folder, manifest, sealed, mayPublish } = app
+  if (lock === undefined) return adoptManifest(app)
+
+  // pod.yaml has the user's edits. The lock file has the manifest as it was converted.
+  const currentMounts = listMounts(manifest)
+  const convertedMounts = listMounts(manifestOf(lock))
+  const mountedByUser = currentMounts.filter(
+    ({ id }) => !convertedMounts.some((mount) => mount.id === id),
   )
+  const sealedByConversion = listSealedFiles(convertedMounts)
+  const sealedByUser = listSealedFiles(currentMounts).filter(
+    (id) => !sealedByConversion.includes(id),
+  )
+
+  // A source's id may have a variable of .env, as in `${STAGE}.conf`.
+  const variables = sealedDotenv(lock, sealed)
+  const pathOf: PathOf = (id) => pathOfId(folder, id, variables)
+
   return {
+    // Secrets keep their names, and are compared with their sealed values.
     locked: lock.secrets,
     sealed,
-    sealedFiles: [...lock.sealedFiles, ...byUser],
-    sealedPaths: lock.sealedFiles.flatMap((id) => pathOfId(folder, id, variables) ?? []),
-    mounts,
-    pod: readEarlierPod(
-      lock,
-      manifest,
-      own.filter(({ id }) => !mounts.some((one) => one.id === id)),
-    ),
-    pinned,
+
+    // Files keep their answers. A sealed file is recognized by its id or by its path.
+    sealedFiles: [...lock.sealedFiles, ...sealedByUser],
+    sealedPaths: lock.sealedFiles.flatMap((id) => pathOf(id) ?? []),
     publicFiles: listPublicFiles(lock, folder, sealed),
-    dataPaths: folders
-      .filter(({ id, name }) => !pinned.has(id) || mounts.some(({ subPath }) => subPath === name))
-      .flatMap(({ path }) => path ?? []),
-    dataFolderOf: ({ id, path }) => {
-      if (pinned.has(id)) return undefined
-      const own = folders.find((one) => one.id === id) ?? folders.find((one) => one.path === path)
-      // A mount of the whole project says nothing about its subfolders.
-      const above = folders.find(
-        (one) => path.startsWith(`${one.path}/`) && !PROJECT.test(one.name),
-      )
-      return own?.name ?? (above && above.name + path.slice(above.path?.length))
-    },
     mayPublish,
+
+    // Data keeps its place in the volume.
+    mounts: convertedMounts,
+    pod: readEarlierPod(lock, manifest, mountedByUser),
+    ...locateData(lock, convertedMounts, pathOf),
   }
+}
+
+/** Without a lock file, pod.yaml is the only record. */
+function adoptManifest({ manifest, used, sealed }: App): Earlier {
+  const mounts = listMounts(manifest)
+  return {
+    locked: [],
+    sealed,
+    adopted: used,
+    sealedFiles: listSealedFiles(mounts),
+    mounts,
+    pod: readEarlierPod(undefined, manifest, mounts),
+    dataFolderOf: (_, usual) => mounts.find(({ subPath }) => subPath === usual)?.subPath,
+    mayPublish: false,
+  }
+}
+
+/** Which local paths were pinned, and which were folders of the volume. */
+function locateData(
+  lock: Lock,
+  mounts: readonly EarlierMount[],
+  pathOf: PathOf,
+): Required<Pick<Earlier, 'pinned' | 'dataPaths' | 'dataFolderOf'>> {
+  const folders = lock.dataFolders.map(([id, name]) => ({ id, name, path: pathOf(id) }))
+  const pinnedSources = lock.sources.filter(({ kind }) => kind === 'public' || kind === 'folder')
+  const pinned = new Map(pinnedSources.map(({ id }) => [id, pathOf(id)]))
+
+  const isStillData = ({ id, name }: DataFolder): boolean =>
+    !pinned.has(id) || mounts.some(({ subPath }) => subPath === name)
+  return {
+    pinned,
+    dataPaths: folders.filter(isStillData).flatMap(({ path }) => path ?? []),
+    dataFolderOf: ({ id, path }) =>
+      pinned.has(id) ? undefined : findVolumeFolder(folders, id, path),
+  }
+}
+
+function findVolumeFolder(
+  folders: readonly DataFolder[],
+  id: string,
+  path: string,
+): string | undefined {
+  const same =
+    folders.find((folder) => folder.id === id) ?? folders.find((folder) => folder.path === path)
+  if (same !== undefined) return same.name
+
+  // A mount of the whole project says nothing about its subfolders.
+  const above = folders.find(
+    (folder) => path.startsWith(`${folder.path}/`) && !WHOLE_PROJECT.test(folder.name),
+  )
+  return above && above.name + path.slice(above.path?.length)
 }
 
 function listPublicFiles(
@@ -86,16 +123,18 @@ function listPublicFiles(
   const variables = sealedDotenv({ ...lock, secrets }, sealed)
   const mounted = lock.sources
     .filter(({ kind }) => kind === 'public')
-    .map((one) => ({ ...one, path: pathOfId(folder, one.id, variables) }))
+    .map((source) => ({ ...source, path: pathOfId(folder, source.id, variables) }))
   return [...mounted, ...(lock.unmountedFiles ?? [])]
 }
 
 /** @param sources - Of the new conversion. A file that has left a mounted folder loses its answer. */
 export function listUnmounted(lock: Lock, sources: readonly Source[]): Lock['unmountedFiles'] {
   const isRead = ({ id }: Source): boolean =>
-    sources.some((one) => one.id === id || (one.kind === 'folder' && isBelow(id, one.id)))
+    sources.some(
+      (source) => source.id === id || (source.kind === 'folder' && isBelow(id, source.id)),
+    )
   const files = [...(lock.unmountedFiles ?? []), ...lock.sources].filter(
-    (one) => one.kind === 'public' && !isRead(one),
+    (source) => source.kind === 'public' && !isRead(source),
   )
   return files.length > 0 ? files : undefined
 }

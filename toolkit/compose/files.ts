@@ -5,7 +5,7 @@ import { parseUtf8 } from '../../sdk/bytes.ts'
 import { shellWord } from '../../sdk/node/shell.ts'
 import { fingerprint } from '../chain/release-info.ts'
 import { MAX_SECRETS_BYTES } from '../secrets/transaction.ts'
-import type { LocalFile, Location } from './local-file.ts'
+import type { LocalFile, Location, MountedText } from './local-file.ts'
 import { isInProject, type Mount } from './mounts.ts'
 import {
   checkInterpolated,
@@ -39,6 +39,18 @@ const DEFINITION_KEYS = [
   'template_driver',
 ] as const
 
+/** An entry of the top-level `configs` or `secrets`, as a service mounts it. */
+type Defined = {
+  kind: 'config' | 'secret'
+  definition: Node
+  /** For messages, such as `secret db_password`. */
+  title: string
+  /** The name under which the text is sealed, if it is. */
+  name: string
+  target: string
+  mode: number
+}
+
 /** Reads an entry of the top-level `configs` or `secrets`. @returns `undefined` after a refusal. */
 export function readDefinedFile(
   reader: Reader,
@@ -56,51 +68,76 @@ export function readDefinedFile(
   } = reader.fields(definition, DEFINITION_KEYS)
   const title = `${kind} ${show(definition.key)}`
   const name = definition.key.toUpperCase()
+  const defined = { kind, definition, title, name, target, mode }
+
   if (labels) reader.differ('ignored', `${kind}s.${show(definition.key)}.labels`)
-  for (const one of Object.values(drivers)) reader.refuse(one, `A pod has no ${one.key}.`)
-  /** Records the mount, checks its placeholders, and returns the file for the manifest. */
-  const mountText = (node: Node, template: string): File => {
-    const hasSecret = template.includes(MARK)
-    const filled = reader.secrets.forSealing(template)
-    const mounted = { service: reader.service, node, written: title, target, text: filled }
-    reader.findings.mounted.push(mounted)
-    // A text with both a value of .env and a literal `${sealed.` is sealed as a whole. The guard
-    // fills no placeholder in a sealed file, so such a text must pass the checks of a sealed file.
-    if (hasSecret && checkInterpolated(reader, node, `The ${title}`, filled))
-      checkSealedFile(reader, mounted)
-    return {
-      path: '',
-      mode,
-      text: recordFile(reader, template, { node, name: target, wholeName: name }),
-      isLiteral: !hasSecret && checkPublicFile(reader, mounted),
-    }
+  for (const driver of Object.values(drivers)) reader.refuse(driver, `A pod has no ${driver.key}.`)
+
+  if (content && kind === 'config')
+    return mountText(reader, defined, content, reader.template(content))
+  if (environment) return mountVariable(reader, defined, environment)
+  if (file) return mountFile(reader, defined, file)
+
+  const isExternalSecret = kind === 'secret' && (external?.entries || reader.flag(external))
+  if (isExternalSecret)
+    return mountUnsetSecret(reader, defined, { argument: 'FILE', origin: title })
+  return reader.refuse(
+    definition,
+    `The ${title} needs a file${kind === 'config' ? ', content' : ''} or environment.`,
+  )
+}
+
+/** Records the mount, checks its placeholders, and returns the file for the manifest. */
+function mountText(
+  reader: Reader,
+  { title, name, target, mode }: Defined,
+  node: Node,
+  template: string,
+): File {
+  const hasSecret = template.includes(MARK)
+  const filled = reader.secrets.forSealing(template)
+  const mounted = { service: reader.service, node, written: title, target, text: filled }
+  reader.findings.mounted.push(mounted)
+
+  // A text with both a value of .env and a literal `${sealed.` is sealed as a whole. The guard
+  // fills no placeholder in a sealed file, so such a text must pass the checks of a sealed file.
+  if (hasSecret && checkInterpolated(reader, node, `The ${title}`, filled))
+    checkSealedFile(reader, mounted)
+  return {
+    path: '',
+    mode,
+    text: recordFile(reader, template, { node, name: target, wholeName: name }),
+    isLiteral: !hasSecret && checkPublicFile(reader, mounted),
   }
-  /** The project lacks the value, so the user is told to run `secrets set`. */
-  const mountUnsetSecret = (argument: string, origin: string): File => {
-    const secret = { name, value: undefined, origin, source: title }
-    reader.differ('to-set', `eigenx-tee secrets set ${reader.secrets.nameOf(secret)} ${argument}`)
-    return mountText(definition, reader.secrets.mark(secret))
-  }
-  if (content && kind === 'config') return mountText(content, reader.template(content))
-  if (environment) {
-    const variable = reader.forManifest(environment)
-    const marker = reader.lookUp(variable)?.marker
-    if (marker !== undefined) return mountText(environment, marker)
-    return reader.refuse(
-      environment,
-      `The ${title} needs ${show(variable)}. Give it a value in .env.`,
-    )
-  }
-  if (file === undefined) {
-    if (kind === 'secret' && (external?.entries || reader.flag(external)))
-      return mountUnsetSecret('FILE', title)
-    return reader.refuse(
-      definition,
-      `The ${title} needs a file${kind === 'config' ? ', content' : ''} or environment.`,
-    )
-  }
-  const [written, given] = [show(file.text), reader.forDecision(file)]
+}
+
+/** The project lacks the value, so the user is told to run `secrets set` with `argument`. */
+function mountUnsetSecret(
+  reader: Reader,
+  defined: Defined,
+  { argument, origin }: { argument: string; origin: string },
+): File {
+  const secret = { name: defined.name, value: undefined, origin, source: defined.title }
+  reader.differ('to-set', `eigenx-tee secrets set ${reader.secrets.nameOf(secret)} ${argument}`)
+  return mountText(reader, defined, defined.definition, reader.secrets.mark(secret))
+}
+
+function mountVariable(reader: Reader, defined: Defined, environment: Node): File | undefined {
+  const variable = reader.forManifest(environment)
+  const marker = reader.lookUp(variable)?.marker
+  if (marker !== undefined) return mountText(reader, defined, environment, marker)
+  return reader.refuse(
+    environment,
+    `The ${defined.title} needs ${show(variable)}. Give it a value in .env.`,
+  )
+}
+
+function mountFile(reader: Reader, defined: Defined, file: Node): File | undefined {
+  const { kind, name, target, mode } = defined
+  const written = show(file.text)
+  const given = reader.forDecision(file)
   const { path, id } = reader.locate(reader.template(file))
+
   if (kind === 'config' && (given.startsWith('~') || !isInProject(reader, path)))
     return reader.refuse(
       file,
@@ -108,8 +145,12 @@ export function readDefinedFile(
     )
   if (kind === 'secret' && reader.project.entry(path).kind === 'missing') {
     reader.record({ path, id }, { kind: 'absent' })
-    return mountUnsetSecret(shellWord(written), fileOrigin(id))
+    return mountUnsetSecret(reader, defined, {
+      argument: shellWord(written),
+      origin: fileOrigin(id),
+    })
   }
+
   const found = readLocalFile(reader, file, {
     path,
     id,
@@ -122,45 +163,79 @@ export function readDefinedFile(
 
 /** Reads a file of the project, and seals or pins it. @returns `undefined` after a refusal. */
 export function readLocalFile(reader: Reader, node: Node, local: LocalFile): File | undefined {
-  const { path, id, written, target, secretName } = local
+  const { path, written, target, secretName } = local
   const entry = reader.project.entry(path)
   if (entry.kind === 'missing') reader.record(local, { kind: 'absent' })
   if (entry.kind === 'unreadable')
     return reader.refuse(node, `${written} cannot be read: ${entry.reason}.`)
   if (entry.kind !== 'file') return reader.refuse(node, `The file ${written} does not exist.`)
+
   const text = parseUtf8(entry.bytes)
   if (text === undefined || text.includes(MARK))
     return reader.refuse(
       node,
       `${written} is not UTF-8 text. ${secretName ? 'Encode it as base64.' : INTO_IMAGE}`,
     )
-  const file = { path: '', mode: text.startsWith('#!') ? 0o755 : 0o644 }
-  const name = secretName ?? `${posix.basename(target).replace(/^\./, '').toUpperCase()}_FILE`
-  const place = { node, name: target, wholeName: name, source: written }
+
   const mounted = { service: reader.service, node, written, target, text }
   reader.findings.mounted.push(mounted)
+
   const answer = findAnswer(reader, local, text)
-  if (answer === 'sealed') {
-    const otherwise = reader.project.answerOf(path) === 'sealed' ? OR_PUBLIC : ''
-    if (entry.bytes.length > MAX_SECRETS_BYTES)
-      return reader.refuse(
-        node,
-        `${written} may hold a secret, and is too large to seal: all secrets together have at most ${MAX_SECRETS_BYTES} bytes. Mount the secret as a small file of its own.${otherwise}`,
-      )
-    const lines = text.split('\n').map((line) => /^(?:export )?(\w+) ?=(.*)/.exec(line) ?? [])
-    if (lines.some(([, one = '', value = '']) => reader.project.controlsApp(one, value)))
-      return reader.refuse(
-        node,
-        `${written} holds a credential that controls the app’s releases or secrets. Remove that line.`,
-      )
-    checkSealedFile(reader, mounted, otherwise)
-    reader.record(local, { kind: 'private' })
-    const secret = { name, value: text, origin: fileOrigin(id), source: written }
-    return { ...file, text: recordFile(reader, reader.secrets.mark(secret), place) }
+  if (answer === 'sealed') return sealLocalFile(reader, local, mounted, entry.bytes.length)
+  return pinLocalFile(reader, local, mounted, answer)
+}
+
+function sealLocalFile(
+  reader: Reader,
+  local: LocalFile,
+  mounted: MountedText,
+  bytes: number,
+): File | undefined {
+  const { node, written, text } = mounted
+  const otherwise = reader.project.answerOf(local.path) === 'sealed' ? OR_PUBLIC : ''
+  if (bytes > MAX_SECRETS_BYTES)
+    return reader.refuse(
+      node,
+      `${written} may hold a secret, and is too large to seal: all secrets together have at most ${MAX_SECRETS_BYTES} bytes. Mount the secret as a small file of its own.${otherwise}`,
+    )
+  if (holdsControllingCredential(reader, text))
+    return reader.refuse(
+      node,
+      `${written} holds a credential that controls the app’s releases or secrets. Remove that line.`,
+    )
+  checkSealedFile(reader, mounted, otherwise)
+
+  reader.record(local, { kind: 'private' })
+  const place = placeOf(local, node)
+  const secret = {
+    name: place.wholeName,
+    value: text,
+    origin: fileOrigin(local.id),
+    source: written,
   }
+  return {
+    path: '',
+    mode: modeOf(text),
+    text: recordFile(reader, reader.secrets.mark(secret), place),
+  }
+}
+
+function holdsControllingCredential({ project }: Reader, text: string): boolean {
+  const lines = text.split('\n').map((line) => /^(?:export )?(\w+) ?=(.*)/.exec(line) ?? [])
+  return lines.some(([, name = '', value = '']) => project.controlsApp(name, value))
+}
+
+function pinLocalFile(
+  reader: Reader,
+  local: LocalFile,
+  mounted: MountedText,
+  answer: 'public' | 'unasked' | undefined,
+): File {
+  const { node, written, text } = mounted
   reader.record(local, { kind: 'public', fingerprint: fingerprint(text) })
   const isLiteral = checkPublicFile(reader, mounted)
   if (answer === 'unasked') reader.differ('unasked', written)
+
   // The user must still choose between public and sealed. Until then, the conversion only collects
   // its other refusals, and writes no manifest.
   if (answer === undefined)
@@ -172,9 +247,25 @@ export function readLocalFile(reader: Reader, node: Node, local: LocalFile): Fil
       isProgram: text.startsWith('#!'),
       hasPlaceholder: hasPlaceholder(reader, mounted),
     })
-  const origin = answer === 'unasked' ? answer : isNewSource(reader, local) ? 'new' : 'known'
-  return { ...file, text: recordFile(reader, text, place, origin), isLiteral }
+
+  let origin: PublicOrigin = 'unasked'
+  if (answer !== 'unasked') origin = isNewSource(reader, local) ? 'new' : 'known'
+  return {
+    path: '',
+    mode: modeOf(text),
+    text: recordFile(reader, text, placeOf(local, node), origin),
+    isLiteral,
+  }
 }
+
+const modeOf = (text: string): number => (text.startsWith('#!') ? 0o755 : 0o644)
+
+function placeOf({ secretName, target, written }: LocalFile, node: Node): Omit<Target, 'kind'> {
+  const name = secretName ?? `${posix.basename(target).replace(/^\./, '').toUpperCase()}_FILE`
+  return { node, name: target, wholeName: name, source: written }
+}
+
+type PublicOrigin = 'known' | 'new' | 'unasked'
 
 /**
  * Records whether the file is sealed or newly public, which the command then tells the user.
@@ -185,13 +276,13 @@ function recordFile(
   reader: Reader,
   template: string,
   place: Omit<Target, 'kind'>,
-  origin: 'known' | 'new' | 'unasked' = 'known',
+  origin: PublicOrigin = 'known',
 ): string {
   const text = formatValue(reader, template, { kind: 'file', ...place })
   const id = mountId(reader.service, place.name)
   const shown = `${reader.service}:${show(place.name)}`
   const wasPinned = reader.project.earlier?.mounts.some(({ files }) =>
-    files.some((one) => one.id === id && !one.isSealed),
+    files.some((file) => file.id === id && !file.isSealed),
   )
   if (isSealed(text)) {
     reader.findings.sealedFiles.add(id)

@@ -5,7 +5,17 @@ const WIDTH = 120
 const PLAIN = /^[A-Za-z/_][\w./@-]*(?::[\w./@-]+)?$/
 /** `deploy` pins an image by editing its line, and the entries of these lists are edited by hand. */
 const ALWAYS_BLOCK = /^(?:spec|containers|initContainers|env|data|binaryData|template)$/
-const ALWAYS_INLINE = /^(?:env|volumeMounts|items)$/
+/** Each item of these lists is a block, however short. */
+const BLOCK_ITEMS = /^(?:containers|initContainers)$/
+/** Each item of these lists takes one line, however long. */
+const INLINE_ITEMS = /^(?:env|volumeMounts|items)$/
+/** The keys of these maps are the user's file names, which get no comment. */
+const FILE_MAPS = /^(?:data|binaryData)$/
+
+/** `parent` is the key of the map or list that is being written. */
+type Place = { indent: string; parent: string }
+/** By key, the comments that have not been written yet. */
+type PendingComments = Map<string, string>
 
 /** @param comments - By key, the comment above the first entry with that key. */
 export function formatObjects(
@@ -13,26 +23,68 @@ export function formatObjects(
   comments: Readonly<Record<string, string>>,
 ): string {
   const pending = new Map(Object.entries(comments))
-  const block = (value: object, indent: string, parent: string): string[] =>
-    membersOf(value).flatMap(([key, member]) => {
-      const isItem = Array.isArray(value)
-      const head = `${indent}${isItem ? '-' : `${scalar(key)}:`}`
-      const isComment = !isItem && !/^(?:data|binaryData)$/.test(parent) && pending.has(key)
-      const above = isComment ? [`${indent}# ${pending.get(key)}`] : []
-      if (isComment) pending.delete(key)
-      const line = `${head} ${inline(member)}`
-      if (typeof member !== 'object' || member === null)
-        return [...above, ...(literal(head, member, `${indent}  `) ?? [line])]
-      const isBlock = isItem
-        ? /ontainers$/.test(parent)
-        : ALWAYS_BLOCK.test(key) || pending.has(Object.keys(member)[0] ?? '')
-      const fits = line.length <= WIDTH || (isItem && ALWAYS_INLINE.test(parent))
-      if (!isBlock && fits) return [...above, line]
-      const [first = '', ...rest] = block(member, `${indent}  `, isItem ? '' : key)
-      return isItem ? [`${head} ${first.trimStart()}`, ...rest] : [...above, head, first, ...rest]
-    })
-  return objects.map((object) => `${block(object, '', '').join('\n')}\n`).join('---\n')
+  const documents = objects.map((object) =>
+    formatBlock(object, { indent: '', parent: '' }, pending),
+  )
+  return documents.map((lines) => `${lines.join('\n')}\n`).join('---\n')
 }
+
+/** The lines of a map or list in which each member begins a line. */
+function formatBlock(collection: object, place: Place, pending: PendingComments): string[] {
+  const members = membersOf(collection)
+  if (Array.isArray(collection))
+    return members.flatMap(([, item]) => formatItem(item, place, pending))
+
+  return members.flatMap(([key, value]) => [
+    ...takeComment(key, place, pending),
+    ...formatEntry(key, value, place, pending),
+  ])
+}
+
+function takeComment(key: string, { indent, parent }: Place, pending: PendingComments): string[] {
+  if (FILE_MAPS.test(parent) || !pending.has(key)) return []
+  const line = `${indent}# ${pending.get(key)}`
+  pending.delete(key)
+  return [line]
+}
+
+/** `key: value` */
+function formatEntry(
+  key: string,
+  value: unknown,
+  { indent }: Place,
+  pending: PendingComments,
+): string[] {
+  const head = `${indent}${scalar(key)}:`
+  const line = `${head} ${inline(value)}`
+  const deeper = `${indent}  `
+  if (!isCollection(value)) return literal(head, value, deeper) ?? [line]
+
+  const beginsWithComment = pending.has(Object.keys(value)[0] ?? '')
+  const needsBlock = ALWAYS_BLOCK.test(key) || beginsWithComment || line.length > WIDTH
+  if (!needsBlock) return [line]
+
+  const [first = '', ...rest] = formatBlock(value, { indent: deeper, parent: key }, pending)
+  return [head, first, ...rest]
+}
+
+/** `- item` */
+function formatItem(item: unknown, { indent, parent }: Place, pending: PendingComments): string[] {
+  const head = `${indent}-`
+  const line = `${head} ${inline(item)}`
+  const deeper = `${indent}  `
+  if (!isCollection(item)) return literal(head, item, deeper) ?? [line]
+
+  const fits = line.length <= WIDTH || INLINE_ITEMS.test(parent)
+  if (fits && !BLOCK_ITEMS.test(parent)) return [line]
+
+  // The block begins on the line of the dash.
+  const [first = '', ...rest] = formatBlock(item, { indent: deeper, parent: '' }, pending)
+  return [`${head} ${first.trimStart()}`, ...rest]
+}
+
+const isCollection = (value: unknown): value is object =>
+  typeof value === 'object' && value !== null
 
 const membersOf = (value: object): [string, unknown][] =>
   Object.entries(value).filter(([, member]) => member !== undefined)
@@ -40,18 +92,20 @@ const membersOf = (value: object): [string, unknown][] =>
 function inline(value: unknown): string {
   if (typeof value === 'string') return scalar(value)
   if (Array.isArray(value)) return `[${value.map(inline).join(', ')}]`
-  if (typeof value !== 'object' || value === null) return String(value)
-  return `{ ${membersOf(value)
-    .map(
-      ([key, member]) =>
-        `${scalar(key)}: ${key === 'mode' ? `0${Number(member).toString(8)}` : inline(member)}`,
-    )
-    .join(', ')} }`
+  if (!isCollection(value)) return String(value)
+
+  const entries = membersOf(value).map(([key, member]) => {
+    // People read a file's mode in octal.
+    const text = key === 'mode' ? `0${Number(member).toString(8)}` : inline(member)
+    return `${scalar(key)}: ${text}`
+  })
+  return `{ ${entries.join(', ')} }`
 }
 
 function scalar(text: string): string {
   if (PLAIN.test(text) && resolvePlain(text) === text) return text
-  const asEscape = (one: string): string => `\\u${one.charCodeAt(0).toString(16).padStart(4, '0')}`
+  const asEscape = (character: string): string =>
+    `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`
   return JSON.stringify(text).replace(NEEDS_ESCAPE, asEscape)
 }
 

@@ -27,35 +27,45 @@ const TRANSIENT = /^\/(?:tmp$|var\/tmp$|(?:run|var\/run|dev|sys|proc)(?:\/|$)|$)
 export function addImageVolumes(images: ReadonlyMap<Service, ReadImage>, layout: Layout): string[] {
   const added = new Map<string, VolumeMount[]>()
   const kept: string[] = []
+
   for (const [service, { config }] of images) {
-    const { reader, name, container, role } = service
+    const { name, container } = service
     const mounts = layout.mounts.get(name) ?? []
-    const isCovered = (path: string): boolean =>
-      mounts.some(
-        (one) => one.target === path || (layout.folders.get(one) && isBelow(path, one.target)),
-      )
     const add = (mount: VolumeMount): void => {
       mounts.push(mount)
       layout.folders.set(mount, mount.source.folder)
       added.set(name, [...(added.get(name) ?? []), mount])
     }
-    for (const mount of listInherited(service, added)) if (!isCovered(mount.target)) add(mount)
+
+    // `volumes_from` also shares what was added for the other service's image.
+    for (const mount of listInherited(service, added))
+      if (!isCovered(mount.target, mounts, layout)) add(mount)
+
     const volumes = listVolumes(service, config)
     for (const path of volumes) {
-      if (isCovered(path)) continue
+      if (isCovered(path, mounts, layout)) continue
+
       const mount = toMount(service, path)
       const fits = canMount(path, volumes, mounts) && hasRoom(service, images, layout)
       if (wasKept(service, mount) || (fits && isFirstSeen(service, path))) {
         add(mount)
         kept.push(`${container}:${path}`)
-      } else if (role !== 'init' && !listOwnPaths(service).includes(path))
-        reader.differ(
-          fits ? 'image-volume' : 'image-volume-unfit',
-          `${reader.service}:${show(path)}`,
-        )
+      } else reportUnkept(service, path, fits)
     }
   }
   return kept.sort()
+}
+
+/** The service mounts something at the path already, or a folder of the volume above it. */
+const isCovered = (path: string, mounts: readonly Mount[], { folders }: Layout): boolean =>
+  mounts.some(
+    (mount) => mount.target === path || (folders.get(mount) && isBelow(path, mount.target)),
+  )
+
+function reportUnkept(service: Service, path: string, fits: boolean): void {
+  const { reader, role } = service
+  if (role === 'init' || listOwnPaths(service).includes(path)) return
+  reader.differ(fits ? 'image-volume' : 'image-volume-unfit', `${reader.service}:${show(path)}`)
 }
 
 type VolumeMount = Mount & { source: { kind: 'volume' } }
@@ -85,9 +95,9 @@ function listInherited(
 ): VolumeMount[] {
   return reader.list(fields.volumes_from).flatMap((node) => {
     const [name = '', mode] = reader.forDecision(node).split(':')
-    return (added.get(name) ?? []).map((one) => ({
-      ...one,
-      isReadOnly: one.isReadOnly || mode === 'ro',
+    return (added.get(name) ?? []).map((mount) => ({
+      ...mount,
+      isReadOnly: mount.isReadOnly || mode === 'ro',
     }))
   })
 }
@@ -129,15 +139,15 @@ function isFirstSeen(service: Service, target: string): boolean {
   ].every((path) => !overlap(path, target))
 }
 
-const overlap = (one: string, other: string): boolean =>
-  one === other || isBelow(one, other) || isBelow(other, one)
+const overlap = (path: string, other: string): boolean =>
+  path === other || isBelow(path, other) || isBelow(other, path)
 
 /** The guest mounts nothing inside the volume. A volume that the user has written keeps its own folder. */
 const canMount = (target: string, volumes: readonly string[], mounts: readonly Mount[]): boolean =>
   !isUnmountable(target) &&
   !/\p{Cc}/u.test(target) &&
-  ![...volumes, ...mounts.map((one) => one.target)].some((path) => isBelow(path, target)) &&
-  mounts.every((one) => one.source.kind === 'memory' || !isBelow(target, one.target))
+  ![...volumes, ...mounts.map((mount) => mount.target)].some((path) => isBelow(path, target)) &&
+  mounts.every((mount) => mount.source.kind === 'memory' || !isBelow(target, mount.target))
 
 /** Your own hosts give the volume to one main container, which may be the HTTPS sidecar. */
 function hasRoom(
@@ -150,12 +160,12 @@ function hasRoom(
   if ([...folders.values()].filter(Boolean).length >= MAX_VOLUME_MOUNTS - 1) return false
   if (!isOwnHosts) return true
   if (hasHttps || service.role !== 'main') return false
-  const usesVolume = (one: Service): boolean =>
-    (mounts.get(one.name) ?? []).some((mount) => folders.get(mount)) ||
-    (one.reader.project.earlier?.mounts ?? []).some(
-      ({ id, volume }) => volume === CLAIM_VOLUME && id.startsWith(`${one.container}:`),
+  const usesVolume = (other: Service): boolean =>
+    (mounts.get(other.name) ?? []).some((mount) => folders.get(mount)) ||
+    (other.reader.project.earlier?.mounts ?? []).some(
+      ({ id, volume }) => volume === CLAIM_VOLUME && id.startsWith(`${other.container}:`),
     )
   return [...images.keys()].every(
-    (one) => one === service || one.role === 'init' || !usesVolume(one),
+    (other) => other === service || other.role === 'init' || !usesVolume(other),
   )
 }

@@ -29,6 +29,9 @@ export const namesOfFile = (path: string): string[] => [
   posix.parse(path).name,
 ]
 
+type Findings = Reader['findings']
+
+/** Fills `findings` with what later tells a private mounted file from a public one. */
 export function loadPrivateFiles(
   { project, findings }: Reader,
   { services, secrets, configs }: Fields<'services' | 'secrets' | 'configs'>,
@@ -37,58 +40,110 @@ export function loadPrivateFiles(
   const reader = new Reader(project)
   reader.findings.projectName = findings.projectName
   loadDotenv(reader)
-  const pathOf = (node: Node | undefined): string[] =>
-    node?.text === undefined
-      ? []
-      : [reader.resolve(reader.forDecision(node))].filter((path) => isInProject(reader, path))
-  const addText = (path: string): string => {
-    const entry = project.entry(path)
-    const text = (entry.kind === 'file' && parseUtf8(entry.bytes)) || ''
-    if (text.trim() !== '') findings.privateTexts.add(text)
-    return text
-  }
-  const addValue = (name: string, value: string): void => {
-    if (isDistinctCredential(name, value)) findings.credentials.add(value)
-  }
+
+  addEnvFiles(reader, findings, services)
+  addSecretFiles(reader, findings, secrets)
+
+  // `secrets` comes last, so that a file under both keys is sealed.
+  addListedFiles(reader, findings, 'configs', configs)
+  addListedFiles(reader, findings, 'secrets', secrets)
+
+  addStraySecrets(reader, findings, services, secrets)
+  addSealedValues(reader, findings)
+}
+
+function addEnvFiles(reader: Reader, findings: Findings, services: Node | undefined): void {
   const envFiles = reader
     .entries(services)
     .flatMap((service) => reader.list(service.entries?.get('env_file')))
-    .flatMap((node) => pathOf(node.entries ? node.entries.get('path') : node))
+    .flatMap((node) => projectPathOf(reader, node.entries ? node.entries.get('path') : node) ?? [])
+
   for (const path of new Set([reader.resolve('.env'), ...envFiles])) {
-    addText(path)
-    for (const [name, value] of reader.variablesIn(project.entry(path), path)) addValue(name, value)
+    addPrivateText(reader, findings, path)
+    for (const [name, value] of reader.variablesIn(reader.project.entry(path), path))
+      addIfCredential(findings, name, value)
   }
-  for (const { key, entries } of reader.entries(secrets))
-    for (const path of pathOf(entries?.get('file'))) {
-      addValue(key, addText(path).trim())
-      if (!reader.enforces('file-answers')) continue
-      for (const file of walkFolder(reader, path).files.map((one) => posix.join(path, one)))
-        for (const name of namesOfFile(file)) addValue(name, addText(file).trim())
+}
+
+function addSecretFiles(reader: Reader, findings: Findings, secrets: Node | undefined): void {
+  for (const { key, entries } of reader.entries(secrets)) {
+    const path = projectPathOf(reader, entries?.get('file'))
+    if (path === undefined) continue
+    addIfCredential(findings, key, addPrivateText(reader, findings, path).trim())
+
+    // The path may be a folder, which is sealed as a whole.
+    if (!reader.enforces('file-answers')) continue
+    for (const relative of walkFolder(reader, path).files) {
+      const file = posix.join(path, relative)
+      for (const name of namesOfFile(file))
+        addIfCredential(findings, name, addPrivateText(reader, findings, file).trim())
     }
-  // A file under both keys is sealed.
-  for (const kind of ['configs', 'secrets'] as const)
-    for (const { key, entries } of reader.entries({ configs, secrets }[kind])) {
-      findings.listedNames.add(key)
-      for (const path of pathOf(entries?.get('file'))) findings.listed.set(path, kind)
-    }
+  }
+}
+
+function addListedFiles(
+  reader: Reader,
+  findings: Findings,
+  kind: 'configs' | 'secrets',
+  definitions: Node | undefined,
+): void {
+  for (const { key, entries } of reader.entries(definitions)) {
+    findings.listedNames.add(key)
+    const path = projectPathOf(reader, entries?.get('file'))
+    if (path !== undefined) findings.listed.set(path, kind)
+  }
+}
+
+/** The files under `secrets` that no service names. */
+function addStraySecrets(
+  reader: Reader,
+  findings: Findings,
+  services: Node | undefined,
+  secrets: Node | undefined,
+): void {
   const granted = reader
     .entries(services)
     .flatMap((service) => reader.list(service.entries?.get('secrets')))
     .map((node) => reader.forDecision(node.entries?.get('source') ?? node))
+
   for (const { key, entries } of reader.entries(secrets)) {
     const file = entries?.get('file')
-    const path = pathOf(file).find((one) => project.entry(one).kind !== 'missing')
-    if (file && !granted.includes(key)) findings.straySecrets.push({ node: file, path })
+    const path = projectPathOf(reader, file)
+    const exists = path !== undefined && reader.project.entry(path).kind !== 'missing'
+    if (file && !granted.includes(key))
+      findings.straySecrets.push({ node: file, path: exists ? path : undefined })
   }
+}
+
+/** This checkout may have other private files than the one from which the secrets were sealed. */
+function addSealedValues({ project }: Reader, findings: Findings): void {
   const sealedOrigins = new Set(project.earlier?.sealedFiles.map(fileOrigin))
-  // This checkout may have other private files than the one from which the secrets were sealed.
   for (const { name, origins } of project.earlier?.locked ?? []) {
     const value = project.earlier?.sealed.get(name) ?? ''
-    const isFile = origins.some((one) => one.startsWith(fileOrigin('')))
-    if (!isFile) addValue(name, value.trim())
-    else if (value.trim() !== '' && origins.some((one) => sealedOrigins.has(one))) {
+    const isFile = origins.some((origin) => origin.startsWith(fileOrigin('')))
+    if (!isFile) addIfCredential(findings, name, value.trim())
+    else if (value.trim() !== '' && origins.some((origin) => sealedOrigins.has(origin))) {
       findings.privateTexts.add(value)
-      addValue(name, value.trim())
+      addIfCredential(findings, name, value.trim())
     }
   }
+}
+
+/** @returns The absolute path that the node names, if it lies in the project. */
+function projectPathOf(reader: Reader, node: Node | undefined): string | undefined {
+  if (node?.text === undefined) return undefined
+  const path = reader.resolve(reader.forDecision(node))
+  return isInProject(reader, path) ? path : undefined
+}
+
+/** @returns The file's text, which is empty if it cannot be read. */
+function addPrivateText({ project }: Reader, findings: Findings, path: string): string {
+  const entry = project.entry(path)
+  const text = (entry.kind === 'file' && parseUtf8(entry.bytes)) || ''
+  if (text.trim() !== '') findings.privateTexts.add(text)
+  return text
+}
+
+function addIfCredential(findings: Findings, name: string, value: string): void {
+  if (isDistinctCredential(name, value)) findings.credentials.add(value)
 }

@@ -33,58 +33,101 @@ export const escapeDollars = (text: string): string =>
 
 export const mountId = (service: string, path: string): string => `${toLabel(service)}:${path}`
 
+/**
+ * @param given - A template: a text with a marker for each secret.
+ * @returns `sealed.NAME` if the whole value is sealed, or a public text with a placeholder for each secret.
+ */
 export function formatValue(reader: Reader, given: string, target: Target): string {
-  const { secrets, project } = reader
+  const { secrets } = reader
   const { kind, node, name, source } = target
-  const place = kind === 'file' ? `${reader.service}:${show(name)}` : reader.place(name)
+  const place = describePlace(reader, target)
+
   const filled = secrets.forSealing(given)
   checkResolver(reader, source ?? place, filled)
   if (kind === 'variable') checkInterpolated(reader, node, place, filled)
+
   const used = secrets.listIn(given)
   const [first] = used
-  const isWhole = used.length === 1 && secrets.render(given, () => '') === ''
-  for (const secret of used)
-    if (secret.value?.includes(MARK)) reader.refuse(node, `${show(secret.name)} has a NUL byte.`)
-    else if (isWallet(secret) && !isWhole)
-      reader.refuse(
-        node,
-        `The wallet cannot stand inside ${show(name)}. Pass MNEMONIC as a whole variable.`,
-      )
-    else if (!isWallet(secret) && project.controlsApp(secret.name, secret.value ?? ''))
-      reader.refuse(
-        node,
-        `${show(name)} would hold a credential that controls the app’s releases or secrets. Remove it from ${secret.source}.`,
-      )
-  const formatWhole = (secret: Secret): string => {
-    if (isWallet(secret)) reader.differ('wallet', place)
-    else if (kind === 'variable' && secret.value !== secret.value?.trim())
-      reader.differ('trimmed', place)
-    return `sealed.${secrets.nameOf(secret)}`
-  }
-  if (first !== undefined && isWhole) return formatWhole(first)
+  const isOnlySecret = used.length === 1 && secrets.render(given, () => '') === ''
+  for (const secret of used) checkSecret(reader, secret, target, isOnlySecret)
+  if (first !== undefined && isOnlySecret) return formatReference(reader, first, target)
 
-  // The guard fills in no empty value.
-  const template = secrets.render(given, (secret) => {
+  const template = dropEmptySecrets(reader, given, place)
+  // A file that has been sealed stays sealed: the text around its secrets may be private too.
+  const wasSealed =
+    kind === 'file' &&
+    used.length > 0 &&
+    reader.findings.sealedFiles.has(mountId(reader.service, name))
+  if (wasSealed) return sealWholeText(reader, template, target)
+  if (canFill(reader, template, kind)) return formatPublicText(reader, template, target)
+
+  reader.differ('sealed-whole', place)
+  return sealWholeText(reader, template, target)
+}
+
+const describePlace = (reader: Reader, { kind, name }: Target): string =>
+  kind === 'file' ? `${reader.service}:${show(name)}` : reader.place(name)
+
+/** @param isWhole - The secret is the target's whole value. */
+function checkSecret(
+  reader: Reader,
+  secret: Secret,
+  { node, name }: Target,
+  isWhole: boolean,
+): void {
+  const { project } = reader
+  if (secret.value?.includes(MARK)) reader.refuse(node, `${show(secret.name)} has a NUL byte.`)
+  else if (isWallet(secret) && !isWhole)
+    reader.refuse(
+      node,
+      `The wallet cannot stand inside ${show(name)}. Pass MNEMONIC as a whole variable.`,
+    )
+  else if (!isWallet(secret) && project.controlsApp(secret.name, secret.value ?? ''))
+    reader.refuse(
+      node,
+      `${show(name)} would hold a credential that controls the app’s releases or secrets. Remove it from ${secret.source}.`,
+    )
+}
+
+function formatReference(reader: Reader, secret: Secret, target: Target): string {
+  const place = describePlace(reader, target)
+  if (isWallet(secret)) reader.differ('wallet', place)
+  else if (target.kind === 'variable' && secret.value !== secret.value?.trim())
+    reader.differ('trimmed', place)
+  return `sealed.${reader.secrets.nameOf(secret)}`
+}
+
+/** The guard fills in no empty value. */
+function dropEmptySecrets(reader: Reader, template: string, place: string): string {
+  const { secrets } = reader
+  return secrets.render(template, (secret) => {
     if (secret.value !== '') return secrets.mark(secret)
     reader.differ('empty-secret', `${show(secret.name)} in ${place}`)
     return secrets.forDecision(secrets.mark(secret))
   })
-  const wasSealed =
-    kind === 'file' &&
-    first !== undefined &&
-    reader.findings.sealedFiles.has(mountId(reader.service, name))
-  if (wasSealed || !canFill(reader, template, kind)) {
-    if (!wasSealed) reader.differ('sealed-whole', place)
-    const value = secrets.forSealing(template)
-    const origin = textOrigin(`${reader.service} ${name}`)
-    const parts = listParts(reader, template)
-    return formatWhole({ name: target.wholeName, value, origin, source: place, parts })
+}
+
+function sealWholeText(reader: Reader, template: string, target: Target): string {
+  const secret = {
+    name: target.wholeName,
+    value: reader.secrets.forSealing(template),
+    origin: textOrigin(`${reader.service} ${target.name}`),
+    source: describePlace(reader, target),
+    parts: listParts(reader, template),
   }
+  return formatReference(reader, secret, target)
+}
+
+function formatPublicText(reader: Reader, template: string, target: Target): string {
+  const { secrets } = reader
+  const { kind, name, source } = target
   const text = secrets.render(
     template,
     (secret) => placeholderOf(secrets.nameOf(secret)),
     kind === 'variable' ? escapeDollars : String,
   )
+
+  const place = describePlace(reader, target)
   if (isSealed(text)) reader.differ('sealed-text', place)
   else if (holdsCredential(kind === 'variable' ? name : '', text))
     reader.differ(credentialKind(reader, target), source ?? place)

@@ -3,6 +3,9 @@ import { posix } from 'node:path'
 import { MARK } from './secrets.ts'
 
 const SHELL = /^(?:a|ba|da|k|z)?sh$/
+const QUOTE = /["']/
+const BLANK = /[ \t\r\n]/
+const OPERATOR = /[;&|<>]/
 const ESCAPES: Readonly<Record<string, string>> = { n: '\n', t: '\t' }
 
 /**
@@ -11,33 +14,57 @@ const ESCAPES: Readonly<Record<string, string>> = { n: '\n', t: '\t' }
  */
 export function splitWords(text: string): { words: string[]; rest: string } | undefined {
   const words: string[] = []
+  /** `undefined` between words. An empty word is written `""`. */
   let word: string | undefined
-  let quote = ''
+  /** The character that closes the open quote or command substitution. */
+  let closer = ''
+  const append = (part: string): void => {
+    word = (word ?? '') + part
+  }
+  const endWord = (): void => {
+    if (word !== undefined) words.push(word)
+    word = undefined
+  }
+
   let at = 0
   for (; at < text.length; at++) {
     const character = text.charAt(at)
-    if (character === '\\' && quote !== "'") {
-      if (++at === text.length) return undefined
-      word = (word ?? '') + (ESCAPES[text.charAt(at)] ?? text.charAt(at))
-    } else if (character === quote) {
-      if (quote === '`' || quote === ')') word += character
-      quote = ''
-    } else if (quote !== '') word += character
-    else if (/[ \t\r\n]/.test(character)) {
-      if (word !== undefined) words.push(word)
-      word = undefined
-    } else if (character === '"' || character === "'") [quote, word] = [character, word ?? '']
-    else if (character === '`') [quote, word] = [character, `${word ?? ''}\``]
-    else if (character === '(' && word?.endsWith('$')) [quote, word] = [')', `${word}(`]
-    else if (character === '(' || character === ')') return undefined
-    else if (/[;&|<>]/.test(character)) {
-      // A file descriptor, as in 2>&1.
-      if (character === '>' && /^\d/.test(word ?? '')) word = undefined
+    if (character === '\\' && closer !== "'") {
+      at++
+      if (at === text.length) return undefined
+      append(ESCAPES[text.charAt(at)] ?? text.charAt(at))
+      continue
+    }
+
+    // Quotes are dropped, but a command substitution stays in the word as it is written.
+    if (closer !== '') {
+      const isClosingQuote = character === closer && QUOTE.test(closer)
+      if (!isClosingQuote) append(character)
+      if (character === closer) closer = ''
+      continue
+    }
+
+    if (OPERATOR.test(character)) {
+      // As the 2 in 2>&1, which belongs to the operator.
+      const isFileDescriptor = character === '>' && /^\d/.test(word ?? '')
+      if (isFileDescriptor) word = undefined
       break
-    } else word = (word ?? '') + character
+    }
+
+    const opensSubstitution = character === '`' || (character === '(' && word?.endsWith('$'))
+    if (opensSubstitution) {
+      closer = character === '(' ? ')' : '`'
+      append(character)
+    } else if (QUOTE.test(character)) {
+      closer = character
+      word ??= ''
+    } else if (character === '(' || character === ')') return undefined
+    else if (BLANK.test(character)) endWord()
+    else append(character)
   }
-  if (word !== undefined) words.push(word)
-  return quote === '' ? { words, rest: text.slice(at) } : undefined
+
+  endWord()
+  return closer === '' ? { words, rest: text.slice(at) } : undefined
 }
 
 /** The index of the word that a shell runs, as in `tini -- bash -o pipefail -ec SCRIPT`, or -1. */
@@ -57,7 +84,10 @@ export function findScript(words: readonly string[]): number {
 /** `name` holds the secret. `isOneWord`: Compose's pasted value would be one word without quotes. */
 type Reference = { name: string; isOneWord: boolean }
 type HereDocument = { end: string; isQuoted: boolean }
+/** What a place of a script is inside of. The shell expands nothing in a quoted here-document. */
+type Context = "'" | '"' | '`' | '(' | 'comment' | 'document' | 'quoted-document'
 
+const CLOSERS: Partial<Record<Context, string>> = { "'": "'", '"': '"', '`': '`', '(': ')' }
 const HERE_DOCUMENT = /^<<-?[ \t]*(["'\\]?)([\w.-]+)["']?/
 const MAX_DELIMITER = 128
 
@@ -69,20 +99,17 @@ export function referToVariables(
   script: string,
   referenceOf: (marker: string) => Reference,
 ): string | undefined {
-  /** What is open: quotes, `(`, a comment as `#`, or a here-document as `<`, or `=` if it is quoted. */
-  const open: string[] = []
+  const open: Context[] = []
   const waiting: HereDocument[] = []
   let result = ''
   for (let at = 0; at < script.length; ) {
-    const inside = open.at(-1) ?? ''
+    const inside = open.at(-1)
     if (script[at] === MARK) {
       const end = script.indexOf(MARK, at + 1) + 1
       const { name, isOneWord } = referenceOf(script.slice(at, end))
-      if (inside === '=' || (inside !== "'" && /[\\$]/.test(script.charAt(at - 1))))
+      if (inside === 'quoted-document' || (inside !== "'" && /[\\$]/.test(script.charAt(at - 1))))
         return undefined
-      const [bare, quoted] = [`\${${name}}`, `"\${${name}}"`]
-      const isBare = inside === '"' || inside === '<' || !isOneWord
-      result += inside === "'" ? `'${quoted}'` : isBare ? bare : quoted
+      result += formatReference({ name, isOneWord }, inside)
       at = end
     } else {
       const length = scan(script, at, open, waiting)
@@ -93,36 +120,73 @@ export function referToVariables(
   return result
 }
 
-/** Updates `open` and `waiting` for the token at `at`. @returns The token's length. */
-function scan(script: string, at: number, open: string[], waiting: HereDocument[]): number {
-  const [character, inside] = [script.charAt(at), open.at(-1) ?? '']
-  const isInDocument = inside === '<' || inside === '='
-  const isInText = isInDocument || inside === '"'
-  if (character === '\n' && inside !== "'" && inside !== '"') {
-    if (inside === '#') open.pop()
-    const [document] = waiting
-    if (document === undefined) return 1
-    if (!isInDocument) open.push(document.isQuoted ? '=' : '<')
-    const [line = ''] = script.slice(at + 1, at + MAX_DELIMITER).split('\n')
-    if (line.trim() !== document.end) return 1
+function formatReference({ name, isOneWord }: Reference, inside: Context | undefined): string {
+  const variable = `\${${name}}`
+  if (inside === "'") return `'"${variable}"'`
+  const isBare = inside === '"' || inside === 'document' || !isOneWord
+  return isBare ? variable : `"${variable}"`
+}
+
+/**
+ * Reads the token at `at`, and updates both lists.
+ * @param open - The contexts around the token, the innermost last.
+ * @param waiting - The here-documents that have been announced by `<<`, and have not ended.
+ * @returns The token's length.
+ */
+function scan(script: string, at: number, open: Context[], waiting: HereDocument[]): number {
+  const character = script.charAt(at)
+  const previous = script.charAt(at - 1)
+  const inside = open.at(-1)
+
+  // What ends a context.
+  const isInQuotes = inside === "'" || inside === '"'
+  if (character === '\n' && !isInQuotes) return scanLineEnd(script, at, open, waiting)
+  if (inside !== undefined && character === CLOSERS[inside]) {
     open.pop()
-    waiting.shift()
-    return 1 + line.length
+    return 1
   }
-  if (inside === '#' || inside === '=') return 1
-  if (character === (inside === '(' ? ')' : inside) && !isInDocument) open.pop()
-  else if (inside === "'") return 1
-  else if (character === '\\') return script[at + 1] === MARK ? 1 : 2
-  else if (character === '`' || (character === '(' && (!isInText || script[at - 1] === '$')))
+
+  const isLiteral = inside === "'" || inside === 'comment' || inside === 'quoted-document'
+  if (isLiteral) return 1
+
+  // Escapes and command substitutions work in text too. The caller must see every marker.
+  const isInText = inside === '"' || inside === 'document'
+  if (character === '\\') return script[at + 1] === MARK ? 1 : 2
+  if (character === '`' || (character === '(' && (!isInText || previous === '$'))) {
     open.push(character)
-  else if (isInText) return 1
-  else if (/["']/.test(character) || (character === '#' && !/\S/.test(script.charAt(at - 1))))
-    open.push(character)
-  else if (character === '<') {
-    if (script.startsWith('<<<', at)) return 3
-    const [found, quote, end] = HERE_DOCUMENT.exec(script.slice(at, at + MAX_DELIMITER)) ?? []
-    if (end !== undefined) waiting.push({ end, isQuoted: quote !== '' })
-    return found?.length ?? 1
+    return 1
   }
+  if (isInText) return 1
+
+  // Here-documents, quotes and comments begin only in code.
+  if (character === '<') return scanRedirection(script, at, waiting)
+  const beginsWord = !/\S/.test(previous)
+  if (character === '"' || character === "'") open.push(character)
+  else if (character === '#' && beginsWord) open.push('comment')
   return 1
+}
+
+/** A line end closes a comment, and begins a waiting here-document. The next line may end that document. */
+function scanLineEnd(script: string, at: number, open: Context[], waiting: HereDocument[]): number {
+  const inside = open.at(-1)
+  if (inside === 'comment') open.pop()
+
+  const [document] = waiting
+  if (document === undefined) return 1
+  const isInDocument = inside === 'document' || inside === 'quoted-document'
+  if (!isInDocument) open.push(document.isQuoted ? 'quoted-document' : 'document')
+
+  const [line = ''] = script.slice(at + 1, at + MAX_DELIMITER).split('\n')
+  if (line.trim() !== document.end) return 1
+  open.pop()
+  waiting.shift()
+  return 1 + line.length
+}
+
+/** Of `<`, `<<END` and `<<<`, only the second announces a here-document. */
+function scanRedirection(script: string, at: number, waiting: HereDocument[]): number {
+  if (script.startsWith('<<<', at)) return 3
+  const [found, quote, end] = HERE_DOCUMENT.exec(script.slice(at, at + MAX_DELIMITER)) ?? []
+  if (end !== undefined) waiting.push({ end, isQuoted: quote !== '' })
+  return found?.length ?? 1
 }

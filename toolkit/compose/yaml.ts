@@ -3,7 +3,7 @@
  * text, and prints a variable's number or date as Go does. Source: compose-go, `loader`.
  * @module
  */
-import { isAlias, isMap, isSeq, type ParsedNode, type Scalar, type YAMLMap } from 'yaml'
+import { type Alias, isAlias, isMap, isSeq, type ParsedNode, type Scalar, type YAMLMap } from 'yaml'
 import { resolveBlock, resolvePlain, resolveQuoted } from '../../policy/yaml/scalar.ts'
 import { parseDocument } from '../../policy/yaml/syntax.ts'
 import { MAX_ALIAS_EXPANSION, MAX_YAML_DEPTH } from '../../policy/yaml/tree.ts'
@@ -44,6 +44,7 @@ export function parseYaml(given: string): Node {
   const text = given.endsWith('\n') ? given : `${given}\n`
   const lineOf = createLineFinder(text)
   const fault = (offset: number, message: string): Error => new SyntaxFault(lineOf(offset), message)
+
   let tokens = 0
   const { contents } = parseDocument(text.replace(/\n---\s*$/, '\n'), {
     countToken: () => {
@@ -59,61 +60,88 @@ export function parseYaml(given: string): Node {
       return fault(offset, `This is not valid YAML. ${named}.`)
     },
   })
+
+  return buildNode(contents, { text, lineOf, anchors: new Map(), aliasRoom: MAX_ALIAS_EXPANSION })
+}
+
+/** The file whose tree is being built. */
+type YamlFile = {
+  text: string
+  lineOf: (offset: number) => number
   /** `undefined` while the anchored value is being read. */
-  const anchors = new Map<string, Sized | undefined>()
-  let room = MAX_ALIAS_EXPANSION
+  anchors: Map<string, Sized | undefined>
+  /** The size that aliases may still add. */
+  aliasRoom: number
+}
 
-  const build = (node: ParsedNode | null): Sized => {
-    const offset = node?.range[0] ?? 0
-    const place = { key: '', line: lineOf(offset) }
-    if (node === null || node.tag === '!reset') return { ...place, size: 1, depth: 0 }
-    if (isAlias(node)) {
-      const target = anchors.get(node.source)
-      if (target === undefined)
-        throw fault(offset, 'No earlier anchor has that name. Quote text that starts with *.')
-      room -= target.size
-      if (room < 0)
-        throw fault(offset, `The aliases expand to more than ${MAX_ALIAS_EXPANSION} characters.`)
-      return target
-    }
-    if (node.anchor !== undefined) anchors.set(node.anchor, undefined)
-    const items = isSeq(node) ? node.items.map(build) : undefined
-    const entries = isMap(node) ? buildEntries(node) : undefined
-    const scalar = isSeq(node) || isMap(node) ? {} : readScalar(node, text)
-    const parts = items ?? [...(entries?.values() ?? [])]
-    const tree = {
-      ...place,
-      ...scalar,
-      ...(items && { items }),
-      ...(entries && { entries }),
-      size: parts.reduce((sum, one) => sum + one.size + one.key.length, scalar.text?.length || 1),
-      depth: 1 + parts.reduce((most, { depth }) => Math.max(most, depth), 0),
-    }
-    if (tree.depth > MAX_YAML_DEPTH) throw fault(offset, TOO_DEEP)
-    if (node.anchor !== undefined) anchors.set(node.anchor, tree)
-    return tree
+function buildNode(node: ParsedNode | null, file: YamlFile): Sized {
+  const line = file.lineOf(node?.range[0] ?? 0)
+  const isNull = node === null || node.tag === '!reset'
+  if (isNull) return { key: '', line, size: 1, depth: 0 }
+  if (isAlias(node)) return expandAlias(node, line, file)
+
+  // An alias inside its own anchor must not find an earlier anchor of that name.
+  if (node.anchor !== undefined) file.anchors.set(node.anchor, undefined)
+
+  let tree: Sized
+  if (isSeq(node)) {
+    const items = node.items.map((item) => buildNode(item, file))
+    tree = { key: '', line, items, ...measure(items) }
+  } else if (isMap(node)) {
+    const entries = buildEntries(node, file)
+    tree = { key: '', line, entries, ...measure([...entries.values()]) }
+  } else {
+    const scalar = readScalar(node, file.text)
+    tree = { key: '', line, ...scalar, size: scalar.text?.length || 1, depth: 1 }
   }
+  if (tree.depth > MAX_YAML_DEPTH) throw new SyntaxFault(line, TOO_DEEP)
 
-  const buildEntries = ({ items }: YAMLMap.Parsed): Map<string, Sized> => {
-    const [own, merged] = [new Map<string, Sized>(), new Map<string, Sized>()]
-    for (const pair of items) {
-      const [{ source: key, line }, value] = [build(pair.key), build(pair.value)]
-      if (key === undefined)
-        throw new SyntaxFault(line, 'A key must be text. Render {{ templates }} first.')
-      if (own.has(key)) throw new SyntaxFault(line, 'The key is there twice.')
-      if (key !== '<<') own.set(key, { ...value, key, line })
-      else
-        for (const { entries } of value.items ?? [value]) {
-          if (entries === undefined)
-            throw new SyntaxFault(line, '<< takes a map or a list of maps.')
-          for (const [name, entry] of entries)
-            if (!merged.has(name)) merged.set(name, entry as Sized)
-        }
-    }
-    return new Map([...merged, ...own])
+  if (node.anchor !== undefined) file.anchors.set(node.anchor, tree)
+  return tree
+}
+
+const measure = (children: readonly Sized[]): Pick<Sized, 'size' | 'depth'> => ({
+  size: children.reduce((sum, child) => sum + child.size + child.key.length, 1),
+  depth: 1 + children.reduce((most, { depth }) => Math.max(most, depth), 0),
+})
+
+function expandAlias(alias: Alias, line: number, file: YamlFile): Sized {
+  const target = file.anchors.get(alias.source)
+  if (target === undefined)
+    throw new SyntaxFault(line, 'No earlier anchor has that name. Quote text that starts with *.')
+
+  file.aliasRoom -= target.size
+  if (file.aliasRoom < 0)
+    throw new SyntaxFault(
+      line,
+      `The aliases expand to more than ${MAX_ALIAS_EXPANSION} characters.`,
+    )
+  return target
+}
+
+/** A map's own entries win over those that it merges with `<<`. */
+function buildEntries({ items }: YAMLMap.Parsed, file: YamlFile): Map<string, Sized> {
+  const own = new Map<string, Sized>()
+  const merged = new Map<string, Sized>()
+  for (const pair of items) {
+    const { source: key, line } = buildNode(pair.key, file)
+    const value = buildNode(pair.value, file)
+    if (key === undefined)
+      throw new SyntaxFault(line, 'A key must be text. Render {{ templates }} first.')
+    if (own.has(key)) throw new SyntaxFault(line, 'The key is there twice.')
+
+    if (key === '<<') mergeMaps(merged, value.items ?? [value], line)
+    else own.set(key, { ...value, key, line })
   }
+  return new Map([...merged, ...own])
+}
 
-  return build(contents)
+/** The first map that has a key wins. */
+function mergeMaps(merged: Map<string, Sized>, maps: readonly Node[], line: number): void {
+  for (const { entries } of maps) {
+    if (entries === undefined) throw new SyntaxFault(line, '<< takes a map or a list of maps.')
+    for (const [name, entry] of entries) if (!merged.has(name)) merged.set(name, entry as Sized)
+  }
 }
 
 function createLineFinder(text: string): (offset: number) => number {
