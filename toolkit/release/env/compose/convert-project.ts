@@ -57,7 +57,7 @@ export const credentialTest = (
   dotenv: ReadonlyMap<string, string>,
   owners: readonly string[],
 ): Project['controlsApp'] => {
-  const keys = Object.fromEntries(OWNER_KEY_VARIABLES.map((one) => [one, dotenv.get(one) ?? '']))
+  const keys = Object.fromEntries(OWNER_KEY_VARIABLES.map((name) => [name, dotenv.get(name) ?? '']))
   // Deriving accounts is slow, and each pass of a conversion tests every value.
   const known = new Map<string, boolean>()
   return (name, value) => {
@@ -72,16 +72,17 @@ export const credentialTest = (
 /** The conversion is pure, so it runs again until it asks for no file or image that is still unread. */
 export async function convertProject(io: Io, input: ProjectInput): Promise<Converted> {
   const { app, setup, env, owners, ...rest } = input
-  const [folder, root] = [resolve(app, setup.folder), resolve(app, setup.root)]
+  const folder = resolve(app, setup.folder)
+  const root = resolve(app, setup.root)
   const file = setup.file === '-' ? 'standard input' : join(app, setup.file)
+
   const dotenv: Entry = env
     ? { kind: 'file', bytes: env.bytes }
     : await readEntry(io, app, join(folder, DOTENV))
-  const entries = new Map([[join(folder, DOTENV), dotenv]])
-  const images = new Map<string, ImageConfig | undefined>()
-  const paths = new Set<string>()
-  const names = new Map<string, [name: string, withUsers: boolean]>()
+  const files = new ProjectFiles(new Map([[join(folder, DOTENV), dotenv]]))
+  const images = new ProjectImages()
   const answers = new Map(setup.answers)
+
   const project: Project = {
     ...setup,
     ...rest,
@@ -89,48 +90,88 @@ export async function convertProject(io: Io, input: ProjectInput): Promise<Conve
     folder,
     roots: root === homedir() ? [folder] : [folder, root],
     controlsApp: () => false,
-    entry: (path) => {
-      if (!entries.has(path)) paths.add(path)
-      return entries.get(path) ?? { kind: 'missing' }
-    },
+    entry: (path) => files.request(path),
     answerOf: (path) => answers.get(path),
-    image: (name, withUsers) => {
-      names.set(`${withUsers} ${name}`, [name, withUsers])
-      return images.get(`${withUsers} ${name}`)
-    },
+    image: (name, withUsers) => images.request(name, withUsers),
   }
+  // The real test needs the variables of .env, and reading those needs a project.
   const controlsApp = credentialTest(new Reader(project).variablesIn(dotenv, DOTENV), owners)
-  let room = MAX_PROJECT_BYTES
+
   const withAnswers = async (more: Answers): Promise<Converted> => {
     for (const [path, answer] of more) answers.set(path, answer)
     for (;;) {
-      paths.clear()
-      names.clear()
+      files.unread.clear()
+      images.requested.clear()
       const result = convertCompose({ ...project, controlsApp })
-      for (const path of paths) {
-        const entry = await readEntry(io, app, path, input.earlier)
-        room -= entry.kind === 'file' ? entry.bytes.length : 0
-        if (room < 0)
-          throw new UsageError(
-            `${printable(file)}: the mounted files have more than ${MAX_PROJECT_BYTES} bytes; put them into an image`,
-          )
-        entries.set(path, entry)
-      }
-      // An image's name may depend on a file that was unread.
-      if (paths.size > 0) continue
-      const unread = [...names].filter(([key]) => !images.has(key))
-      if (unread.length === 0) {
-        const isRead = [...names].map(
-          ([key, [name]]) => [name, images.get(key) !== undefined] as const,
-        )
-        return { ...result, file, images: new Map(isRead), answers, withAnswers }
-      }
-      await Promise.all(
-        unread.map(async ([key, one]) => images.set(key, await readConfig(io, ...one))),
-      )
+
+      // Files come first: an image's name may depend on a file that is unread.
+      if (files.unread.size > 0) await files.load(io, input, file)
+      else if (images.listUnread().length > 0) await images.load(io)
+      else return { ...result, file, images: images.whichWereRead(), answers, withAnswers }
     }
   }
   return withAnswers(new Map())
+}
+
+/** The files and folders that the conversion asks for. Until one is loaded, it counts as missing. */
+class ProjectFiles {
+  readonly unread = new Set<string>()
+  readonly #entries: Map<string, Entry>
+  #room = MAX_PROJECT_BYTES
+
+  constructor(entries: Map<string, Entry>) {
+    this.#entries = entries
+  }
+
+  request(path: string): Entry {
+    if (!this.#entries.has(path)) this.unread.add(path)
+    return this.#entries.get(path) ?? { kind: 'missing' }
+  }
+
+  /** @param file - The Compose file, for the message. @throws UsageError */
+  async load(io: Io, { app, earlier }: ProjectInput, file: string): Promise<void> {
+    for (const path of this.unread) {
+      const entry = await readEntry(io, app, path, earlier)
+      this.#room -= entry.kind === 'file' ? entry.bytes.length : 0
+      if (this.#room < 0)
+        throw new UsageError(
+          `${printable(file)}: the mounted files have more than ${MAX_PROJECT_BYTES} bytes; put them into an image`,
+        )
+      this.#entries.set(path, entry)
+    }
+  }
+}
+
+type ImageRequest = { key: string; name: string; withUsers: boolean }
+
+/** The images that the conversion asks for. Until one is loaded, it counts as unreadable. */
+class ProjectImages {
+  readonly requested = new Map<string, ImageRequest>()
+  readonly #configs = new Map<string, ImageConfig | undefined>()
+
+  request(name: string, withUsers: boolean): ImageConfig | undefined {
+    const key = `${withUsers} ${name}`
+    this.requested.set(key, { key, name, withUsers })
+    return this.#configs.get(key)
+  }
+
+  listUnread(): ImageRequest[] {
+    return [...this.requested.values()].filter(({ key }) => !this.#configs.has(key))
+  }
+
+  async load(io: Io): Promise<void> {
+    await Promise.all(
+      this.listUnread().map(async ({ key, name, withUsers }) =>
+        this.#configs.set(key, await readConfig(io, name, withUsers)),
+      ),
+    )
+  }
+
+  /** By name, whether each requested image could be read. */
+  whichWereRead(): Map<string, boolean> {
+    const requests = [...this.requested.values()]
+    return new Map(requests.map(({ key, name }) => [name, this.#configs.get(key) !== undefined]))
+  }
 }
 
 /** An image that cannot be read, as before it is pushed, is no obstacle. `deploy` says why. */
