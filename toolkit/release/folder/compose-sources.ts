@@ -82,44 +82,85 @@ export async function compareSources(
     uncopied: [],
     edited: [],
   }
+
   const text = await readComposeText(io, app)
   const compose = join(folder, lock.file)
-  if (text !== undefined)
-    result[fingerprint(text) === lock.fingerprint ? 'unchanged' : 'changed'].push(compose)
-  else result.unread.push(lock.file === '-' ? 'the Compose file, which came from a pipe' : compose)
+  if (text === undefined)
+    result.unread.push(lock.file === '-' ? 'the Compose file, which came from a pipe' : compose)
+  else if (fingerprint(text) === lock.fingerprint) result.unchanged.push(compose)
+  else result.changed.push(compose)
 
   const home = resolve(folder, lock.folder)
   const variables = sealedDotenv(lock, sealed?.values ?? new Map())
-  const ids = new Set(lock.sources.map(({ id }) => id))
-  const folders: string[] = []
+  const lockedIds = new Set(lock.sources.map(({ id }) => id))
+  const presentFolders: string[] = []
   for (const source of lock.sources.filter(({ id }) => id !== DOTENV)) {
     const { id, kind } = source
     const path = pathOfId(home, id, variables)
     const entry = path === undefined ? undefined : await readEntry(io, folder, path)
     // A path with a variable would show the variable's value.
-    const isSpelled = path === undefined || id.includes('${')
-    const name = isSpelled ? id : fromHere(path)
-    if (entry === undefined || entry.kind === 'missing') {
-      const isDeleted = entry && kind === 'public' && folders.some((one) => isBelow(id, one))
+    const name = path === undefined || hasVariable(id) ? id : fromHere(path)
+
+    if (path === undefined || entry === undefined || entry.kind === 'missing') {
+      // A checkout may lack a whole mount. Only a file that has left its folder counts as an edit.
+      const isDeleted =
+        entry?.kind === 'missing' &&
+        kind === 'public' &&
+        presentFolders.some((parent) => isBelow(id, parent))
       if (isDeleted) result.changed.push(name)
       else if (kind === 'public' || kind === 'private') result.unread.push(name)
-    } else if (kind === 'private' || kind === 'absent') {
+      continue
+    }
+
+    // The lock file has no fingerprint of a private file, so only the sealed values show an edit.
+    if (kind === 'private' || kind === 'absent') {
       const secrets = sealed && listEditedSecrets(lock, source, entry, sealed)
       if (secrets === undefined) result.unread.push(name)
       else if (secrets.length > 0) result.edited.push({ file: name, secrets })
-    } else if (!isAsLocked(source, entry))
-      result[hasOtherLineEnds(source, entry) ? 'otherLineEnds' : 'changed'].push(name)
-    else if (kind === 'public' && !isSpelled) result.unchanged.push(name)
-    else if (kind === 'data' && entry.kind === 'folder' && hasFiles(entry.names))
-      result.uncopied.push(name)
-    else if (kind === 'folder' && entry.kind === 'folder') {
-      folders.push(id)
-      for (const child of entry.names.filter((one) => !ids.has(childId(id, one))))
-        if ((await readEntry(io, folder, join(path ?? '', child))).kind !== 'missing')
-          result.changed.push(join(name, child))
+      continue
     }
+
+    if (kind === 'folder' && entry.kind === 'folder') {
+      presentFolders.push(id)
+      const newNames = entry.names.filter((child) => !lockedIds.has(childId(id, child)))
+      for (const child of await listMountable(io, folder, path, newNames))
+        result.changed.push(join(name, child))
+      continue
+    }
+
+    const outcome = compareWithLock(source, entry)
+    if (outcome !== undefined) result[outcome].push(name)
   }
   return result
+}
+
+const hasVariable = (id: string): boolean => id.includes('${')
+
+/** Those of the names in the folder at `path` that a conversion would find too. */
+async function listMountable(
+  io: Io,
+  appFolder: string,
+  path: string,
+  names: readonly string[],
+): Promise<string[]> {
+  const found: string[] = []
+  for (const name of names) {
+    const entry = await readEntry(io, appFolder, join(path, name))
+    if (entry.kind !== 'missing') found.push(name)
+  }
+  return found
+}
+
+/** @returns The list of the comparison in which a source that is not private belongs, if any. */
+function compareWithLock(
+  source: Source,
+  entry: Entry,
+): Exclude<keyof Comparison, 'edited'> | undefined {
+  if (!isAsLocked(source, entry))
+    return hasOtherLineEnds(source, entry) ? 'otherLineEnds' : 'changed'
+  if (source.kind === 'public' && !hasVariable(source.id)) return 'unchanged'
+  if (source.kind === 'data' && entry.kind === 'folder' && hasFiles(entry.names)) return 'uncopied'
+  return undefined
 }
 
 function isAsLocked({ kind, fingerprint: locked }: Source, entry: Entry): boolean {
@@ -174,8 +215,9 @@ export async function checkComposeSources(
   const lock = await readAppLock(io, files.config)
   if (lock === undefined) return []
   const app = { folder: dirname(files.config), lock }
+
   const needsValues = lock.sources.some(
-    ({ id, kind }) => id.includes('${') || (!isQuiet && ['private', 'absent'].includes(kind)),
+    ({ id, kind }) => hasVariable(id) || (!isQuiet && ['private', 'absent'].includes(kind)),
   )
   const sealed = needsValues
     ? await openVariables(io, files).catch((error) => {
@@ -183,6 +225,7 @@ export async function checkComposeSources(
         throw error
       })
     : undefined
+
   const { changed, unchanged, otherLineEnds, unread, uncopied, edited } = await compareSources(
     io,
     app,
@@ -191,6 +234,7 @@ export async function checkComposeSources(
   refuseChanged(app, changed)
   const { strict } = await readSettings(io, settingsPath(files.config))
   if (isEnforced('file-placeholders', { strict, optIns: [] })) refuseOutdated(app, sealed)
+
   const lines = edited.map(({ file, secrets }) =>
     warning(
       `${file} differs from what is sealed, and the pod keeps the sealed state of ${secrets.join(', ')}. To seal the file, run "${formatInit(app)}".`,
@@ -220,7 +264,7 @@ async function describeOtherFiles(io: Io, { folder, lock }: LockedApp): Promise<
   // `release prepare` reports a manifest that cannot be read.
   const text = await readIfThere(io, path, POD_FILE).catch(() => undefined)
   const lines = (text && unlessRefused(() => describeOverrides(path, text, manifestOf(lock)))) || []
-  for (const name of listOverrideFiles(lock.file).map((one) => join(folder, lock.folder, one)))
+  for (const name of listOverrideFiles(lock.file).map((file) => join(folder, lock.folder, file)))
     if ((await readEntry(io, folder, name)).kind !== 'missing')
       lines.push(warning(`${name} was not read.`))
   return lines

@@ -16,7 +16,7 @@ import { MAX_INITDATA_ENCODED, parseInitdata } from '../../../policy/initdata/pa
 import { brokerPort } from '../../../policy/judge/guest-settings.ts'
 import { judgePolicy } from '../../../policy/judge/judge.ts'
 import { releaseDemand } from '../../../policy/judge/release.ts'
-import type { Initdata } from '../../../policy/types.ts'
+import type { Initdata, PolicyVerdict } from '../../../policy/types.ts'
 import { MAX_YAML_CHARACTERS } from '../../../policy/yaml/pod-yaml.ts'
 import { bytesToHex, tryJson } from '../../../sdk/bytes.ts'
 import type { ReleaseContent } from '../../../sdk/chain/app-releases.ts'
@@ -146,28 +146,18 @@ export async function readReleaseFolder(io: Io, folder: string): Promise<Release
   const json = await readReleaseJson(io, folder)
   if (json === undefined)
     throw new UsageError(`${folder} has no release.json: run "release prepare"`)
+
   const secrets = await readSecrets(io, folder)
   const { imageDigest, registry, publicEnv, sameAppIdAs = [] } = json
   const { encryptedEnv } = secrets
   const content = { imageDigest, registry, publicEnv, encryptedEnv, containerPolicy: EMPTY_POLICY }
+
   const demand = releaseDemand({ app: config.appId, ...content })
   const verdict = judgePolicy({ initdata, demand, allowDigestOnly: false })
-  const { findings, analysis } = verdict
-  const refusal = findings.find(({ severity }) => severity === 'refuse')
-  if (refusal !== undefined) {
-    const cause = (await explainLineEnds(io, folder)) ?? refusal.message
-    throw new UsageError(`${folder}: no pod of it would get a key. ${cause}`)
-  }
-  // As `enforceRegistry` of the operators.
-  const hasOtherRepository = analysis?.containers.some(
-    ({ image }) =>
-      image?.digest === imageDigest && !['', registry].includes(repositoryOf(image.reference)),
-  )
-  if (registry !== '' && hasOtherRepository)
-    throw new UsageError(
-      `${folder}: no pod of it would get a key. "registry" in release.json is not the repository of the pod’s image: run "release prepare" again.`,
-    )
+  await refuseKeylessRelease(io, folder, verdict, json)
+
   const sources = await readSources(io, folder, initdata)
+  const images = verdict.analysis?.containers.map(({ image }) => image) ?? []
   return {
     config,
     label: parseAppLabel(initdata.data['eigenx.toml'] ?? ''),
@@ -175,9 +165,8 @@ export async function readReleaseFolder(io: Io, folder: string): Promise<Release
     content,
     initdata,
     secrets,
-    images: [...new Set(analysis?.containers.flatMap(({ image }) => image?.digest ?? []))],
-    imageNames:
-      analysis?.containers.flatMap(({ image }) => imageNameOf(image?.reference ?? '') ?? []) ?? [],
+    images: [...new Set(images.flatMap((image) => image?.digest ?? []))],
+    imageNames: images.flatMap((image) => imageNameOf(image?.reference ?? '') ?? []),
     tags: sources?.tags,
     settings: sources?.settings,
     overridden: sources?.overridden,
@@ -190,12 +179,40 @@ export async function readReleaseFolder(io: Io, folder: string): Promise<Release
     strict: strictOf(json, sources),
     sameAppIdAs: [...sameAppIdAs, bytesToHex(initdata.sha384)],
     disclose: json.disclose,
-    podYaml: await readIfThere(io, join(folder, 'pod.yaml'), POD_FILE).catch((error) => {
-      // A release without pinned files can be published without its manifest.
-      if (listPinnedHashes(initdata.data).length > 0) throw error
-      return undefined
-    }),
+    podYaml: await readPodYaml(io, folder, initdata),
   }
+}
+
+/** @throws UsageError if the operators would refuse every pod of the release */
+async function refuseKeylessRelease(
+  io: Io,
+  folder: string,
+  { findings, analysis }: PolicyVerdict,
+  { imageDigest, registry }: ReleaseJson,
+): Promise<void> {
+  const refusal = findings.find(({ severity }) => severity === 'refuse')
+  if (refusal !== undefined) {
+    const cause = (await explainLineEnds(io, folder)) ?? refusal.message
+    throw new UsageError(`${folder}: no pod of it would get a key. ${cause}`)
+  }
+
+  // As `enforceRegistry` of the operators.
+  const hasOtherRepository = analysis?.containers.some(
+    ({ image }) =>
+      image?.digest === imageDigest && !['', registry].includes(repositoryOf(image.reference)),
+  )
+  if (registry !== '' && hasOtherRepository)
+    throw new UsageError(
+      `${folder}: no pod of it would get a key. "registry" in release.json is not the repository of the pod’s image: run "release prepare" again.`,
+    )
+}
+
+function readPodYaml(io: Io, folder: string, initdata: Initdata): Promise<string | undefined> {
+  return readIfThere(io, join(folder, 'pod.yaml'), POD_FILE).catch((error) => {
+    // A release without pinned files can be published without its manifest.
+    if (listPinnedHashes(initdata.data).length > 0) throw error
+    return undefined
+  })
 }
 
 /** Initdata is hashed byte for byte, and Git on Windows converts line ends at checkout. */
