@@ -12,6 +12,7 @@ import { findEncryption } from './review.ts'
 export const ENV_FILE = { field: 'a .env file', maxBytes: 1024 * 1024 }
 
 const ASSIGNMENT = /^(?:export[ \t]+)?([\w.-]+)[ \t]*=[ \t]*/
+const QUOTED = /^["'`]/
 const BLANK_OR_COMMENT = /^\s*(?:#|$)/
 /** `${NAME}`, `${NAME:-default}` or `$NAME`. Inside a word, as in a password hash, `$` is data. */
 const REFERENCE = /\$\{\w+[-:?+}]|(?<![\w$])\$[A-Za-z_]\w*(?![\w$])/
@@ -21,6 +22,9 @@ const NO_VALUE = /^(?:$|[#=,;&@]|\\$)/
 const MAYBE_NO_VALUE = /^[^=]*[^\s=]=(?:[\]:)}|>]|[ \t]+[^\s"'`])/
 const MAYBE_KEY =
   'this line looks like base64, and would become a public name; write each value on one line after NAME=, and an empty value as NAME=""'
+
+/** Reports on one line of the file. */
+type Reporter = { warn: (cause: string) => void; refusal: (cause: string) => Error }
 
 /**
  * @param warn - Called where dotenv may parse a line differently than intended. Never gets a value.
@@ -36,45 +40,76 @@ export function parseEnvFile(
   const tool = findEncryption(text)
   if (tool !== undefined)
     throw configInvalid(path, `${path} is still encrypted with ${tool}: decrypt it first`)
+
   const lines = text.split(/\r\n?|\n/)
   const values = new Map<string, string>()
   for (let index = 0; index < lines.length; index++) {
     const line = (lines[index] ?? '').trimStart()
     if (BLANK_OR_COMMENT.test(line)) continue
     const place = `${path}, line ${index + 1}`
-    const refusal = (cause: string): Error => configInvalid(path, `${place}: ${cause}`)
-    const [head = '', name = ''] = ASSIGNMENT.exec(line) ?? []
-    const start = line.slice(head.length).trimStart()
-    if (name !== '' && !known.has(name)) {
-      const rating = rateAssignment(name, start, lines, index)
-      if (rating === 'unknown') throw refusal(MAYBE_KEY)
-      if (rating === 'unsure') warn(`${place}: ${MAYBE_KEY}`)
+    const report: Reporter = {
+      warn: (cause) => warn(`${place}: ${cause}`),
+      refusal: (cause) => configInvalid(path, `${place}: ${cause}`),
     }
-    if (/[.-]/.test(name))
-      throw refusal(
-        'a secret’s name has only letters, digits and _; rename it, and give the variable its name in pod.yaml',
-      )
-    if (!isVariableName(name)) throw refusal('expected NAME=value')
-    const isQuoted = /^["'`]/.test(start)
-    const parts = isQuoted ? quotedLines(start, lines, index) : [start]
-    if (parts === undefined) throw refusal('the quote is not closed at the end of the value')
-    index += parts.length - 1
-    const written = parts.join('\n')
-    if (/[\u2028\u2029]/.test(written)) throw refusal('a Unicode line separator in the value')
-    const { value, ...others } = dotenv.parse(`value=${written}`)
-    if (value === undefined || Object.keys(others).length > 0) throw refusal('expected NAME=value')
-    if (!isQuoted && /^(?:[^#]*[^\s#])?#/.test(line.slice(line.indexOf('=') + 1)))
-      warn(`${place}: # starts a comment; quote the value of ${name} if it contains #`)
-    if (!start.startsWith("'") && REFERENCE.test(value))
-      warn(`${place}: variables in the value of ${name} are not expanded`)
-    if (hasAmbiguousEscape(written, value))
-      warn(
-        `${place}: a backslash stays in the value of ${name}, where Python, Go or a shell may read an escape; write the value in single quotes without escapes, or use "secrets set ${name}"`,
-      )
-    if ((values.get(name) ?? value) !== value) warn(`${place}: ${name} overrides an earlier line`)
+
+    const [head = '', name = ''] = ASSIGNMENT.exec(line) ?? []
+    const valueStart = line.slice(head.length).trimStart()
+    const isNewName = name !== '' && !known.has(name)
+    if (isNewName) reportKeyAsName(rateAssignment(name, valueStart, lines, index), report)
+    checkName(name, report)
+
+    // A quoted value may continue on the following lines.
+    const valueLines = QUOTED.test(valueStart)
+      ? quotedLines(valueStart, lines, index)
+      : [valueStart]
+    if (valueLines === undefined)
+      throw report.refusal('the quote is not closed at the end of the value')
+    index += valueLines.length - 1
+    const written = valueLines.join('\n')
+    const value = parseValue(written, report)
+
+    warnOfMisreading({ line, name, written, value }, report)
+    if (values.has(name) && values.get(name) !== value)
+      report.warn(`${name} overrides an earlier line`)
     values.set(name, value)
   }
   return Object.fromEntries(values)
+}
+
+/** The last line of a pasted base64 key looks like `NAME=`, and names are public. */
+function reportKeyAsName(rating: EmptyName, { warn, refusal }: Reporter): void {
+  if (rating === 'unknown') throw refusal(MAYBE_KEY)
+  if (rating === 'unsure') warn(MAYBE_KEY)
+}
+
+function checkName(name: string, { refusal }: Reporter): void {
+  if (/[.-]/.test(name))
+    throw refusal(
+      'a secret’s name has only letters, digits and _; rename it, and give the variable its name in pod.yaml',
+    )
+  if (!isVariableName(name)) throw refusal('expected NAME=value')
+}
+
+function parseValue(written: string, { refusal }: Reporter): string {
+  if (/[\u2028\u2029]/.test(written)) throw refusal('a Unicode line separator in the value')
+  const { value, ...others } = dotenv.parse(`value=${written}`)
+  if (value === undefined || Object.keys(others).length > 0) throw refusal('expected NAME=value')
+  return value
+}
+
+/** `line` is the statement's first line. `written` is the value as the file has it, with its quotes. */
+type Statement = { line: string; name: string; written: string; value: string }
+
+function warnOfMisreading({ line, name, written, value }: Statement, { warn }: Reporter): void {
+  const hasHashWithoutSpace = /^(?:[^#]*[^\s#])?#/.test(line.slice(line.indexOf('=') + 1))
+  if (!QUOTED.test(written) && hasHashWithoutSpace)
+    warn(`# starts a comment; quote the value of ${name} if it contains #`)
+  if (!written.startsWith("'") && REFERENCE.test(value))
+    warn(`variables in the value of ${name} are not expanded`)
+  if (hasAmbiguousEscape(written, value))
+    warn(
+      `a backslash stays in the value of ${name}, where Python, Go or a shell may read an escape; write the value in single quotes without escapes, or use "secrets set ${name}"`,
+    )
 }
 
 /** Whether the line at `index` may be a key instead of a variable. @param rest - What follows `name=`. */

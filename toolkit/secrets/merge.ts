@@ -43,6 +43,7 @@ export function mergeVaults(first: IndexedVault, second: IndexedVault): IndexedV
     throw cannotMerge('were created with different keys')
   const { target } = chooseTarget(pair).index
   const { content, versions, removed, lineage } = mergeSecrets(pair, target)
+
   const indexes = pair.map(({ index }) => index)
   const summaries = indexes.map(({ summary }) => summary)
   const revisions = summaries.map(({ revision }) => revision)
@@ -58,9 +59,10 @@ export function mergeVaults(first: IndexedVault, second: IndexedVault): IndexedV
     ...summarise(content, ciphertext),
     updatedAt: Math.max(...summaries.map(({ updatedAt }) => updatedAt)),
     entries: versions,
-    ...limitRemovals(removed, Math.max(...summaries.map((one) => one.since ?? one.updatedAt))),
+    ...limitRemovals(removed, Math.max(...summaries.map((side) => side.since ?? side.updatedAt))),
     ...(first.index.base && { base: first.index.base.revision }),
   }
+
   const earlier = indexes.flatMap(({ history }) => history.slice(-MAX_HISTORY / 2))
   const index: VaultIndex = {
     ...first.index,
@@ -109,6 +111,7 @@ function chooseTarget(pair: Pair): IndexedVault {
   throw cannotMerge('are sealed to different apps or key generations')
 }
 
+/** Takes each secret, or its removal, from one of the two sides. */
 function mergeSecrets(
   pair: Pair,
   target: VaultIndex['target'],
@@ -119,55 +122,75 @@ function mergeSecrets(
   lineage: Lineage
 } {
   const [first, second] = pair
-  const references = new Map(pair.flatMap(({ content }) => Object.entries(content.references)))
-  const [values, versions, removed] = [
-    new Map<string, string>(),
-    new Map<string, string>(),
-    new Map<string, string>(),
-  ]
-  const conflicts: string[] = []
-  const earlier = new Map<string, string[]>()
-  const names = new Set(pair.flatMap(({ index }) => [...versionsByName(index.summary).keys()]))
-  for (const name of [...names].sort()) {
-    const isSame = isDeepStrictEqual(stateOf(first, name), stateOf(second, name))
-    const newer = findNewer(pair, name)
-    const side = newer ?? latestOf(pair, name)
-    // A mnemonic belongs to the key generation under which it was set.
-    const isMisplaced = isMnemonicName(name) && !isDeepStrictEqual(side.index.target, target)
-    const wasConflict = side.index.lineage.conflicts.includes(name)
-    if (wasConflict || (!isSame && (newer === undefined || isMisplaced))) conflicts.push(name)
-    const [state, version] = [stateOf(side, name), versionOf(side, name)]
+  const allNames = pair.flatMap(({ index }) => [...versionsByName(index.summary).keys()])
+  const names = [...new Set(allNames)].sort()
+
+  const values = new Map<string, string>()
+  const versions = new Map<string, string>()
+  const removed = new Map<string, string>()
+  for (const name of names) {
+    const side = chooseSide(pair, name)
+    const state = stateOf(side, name)
+    const version = versionOf(side, name)
     if (state !== undefined) {
       values.set(state.entry, state.value)
       versions.set(state.entry, version ?? FIRST_VERSION)
     } else if (version !== undefined) removed.set(name, version)
-    // Its absence makes a secret app-only.
-    const plugin = referenceKey(name, 'eigenx')
-    if (newer && !Object.hasOwn(newer.content.references, plugin)) references.delete(plugin)
-    earlier.set(name, replacedVersions(pair, name, version))
   }
-  const settings = [TARGET].map((name) => {
-    const version = versionOf(findNewer(pair, name) ?? latestOf(pair, name), name) ?? FIRST_VERSION
-    earlier.set(name, replacedVersions(pair, name, version))
-    return [name, version]
-  })
-  const wallet = (findNewer(pair, MNEMONIC) ?? latestOf(pair, MNEMONIC)).index.lineage.wallet
+
   return {
     content: {
       values: Object.fromEntries(values),
-      references: Object.fromEntries(references),
+      references: mergeReferences(pair, names),
       keys: { ...first.content.keys, ...second.content.keys },
     },
     versions: Object.fromEntries(versions),
     removed,
-    lineage: {
-      earlier: Object.fromEntries([...earlier].filter(([, list]) => list.length > 0)),
-      settings: Object.fromEntries(settings),
-      ...(wallet !== undefined && { wallet }),
-      conflicts,
-    },
+    lineage: mergeLineage(pair, names, target),
   }
 }
+
+function mergeReferences(pair: Pair, names: readonly string[]): VaultContent['references'] {
+  const references = new Map(pair.flatMap(({ content }) => Object.entries(content.references)))
+  for (const name of names) {
+    const newer = findNewer(pair, name)
+    // A secret without this reference is app-only, so the older side must not bring it back.
+    const plugin = referenceKey(name, 'eigenx')
+    if (newer && !Object.hasOwn(newer.content.references, plugin)) references.delete(plugin)
+  }
+  return Object.fromEntries(references)
+}
+
+function mergeLineage(pair: Pair, names: readonly string[], target: VaultIndex['target']): Lineage {
+  const chosenVersion = (name: string): string | undefined =>
+    versionOf(chooseSide(pair, name), name)
+  const earlier = new Map<string, string[]>()
+  for (const name of [...names, TARGET])
+    earlier.set(name, replacedVersions(pair, name, chosenVersion(name)))
+
+  const { wallet } = chooseSide(pair, MNEMONIC).index.lineage
+  return {
+    earlier: Object.fromEntries([...earlier].filter(([, list]) => list.length > 0)),
+    settings: { [TARGET]: chosenVersion(TARGET) ?? FIRST_VERSION },
+    ...(wallet !== undefined && { wallet }),
+    conflicts: names.filter((name) => isConflict(pair, name, target)),
+  }
+}
+
+function isConflict(pair: Pair, name: string, target: VaultIndex['target']): boolean {
+  const [first, second] = pair
+  const side = chooseSide(pair, name)
+  if (side.index.lineage.conflicts.includes(name)) return true
+  if (isDeepStrictEqual(stateOf(first, name), stateOf(second, name))) return false
+
+  const haveBothChanged = findNewer(pair, name) === undefined
+  // A mnemonic belongs to the key generation under which it was set.
+  const isMisplaced = isMnemonicName(name) && !isDeepStrictEqual(side.index.target, target)
+  return haveBothChanged || isMisplaced
+}
+
+const chooseSide = (pair: Pair, name: string): IndexedVault =>
+  findNewer(pair, name) ?? latestOf(pair, name)
 
 /** The side whose version of `name` replaced the other's. */
 function findNewer([first, second]: Pair, name: string): IndexedVault | undefined {
@@ -219,7 +242,7 @@ function stateOf(
   { content: { values } }: IndexedVault,
   name: string,
 ): { entry: string; value: string } | undefined {
-  const entry = [name, entryOf(name, 'kbs')].find((one) => Object.hasOwn(values, one))
+  const entry = [name, entryOf(name, 'kbs')].find((key) => Object.hasOwn(values, key))
   return entry === undefined ? undefined : { entry, value: values[entry] ?? '' }
 }
 

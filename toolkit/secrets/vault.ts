@@ -139,42 +139,44 @@ export function indexUnindexed(
   }
 }
 
+type Change = {
+  content: VaultContent
+  target: SealTarget
+  now: number
+  /** Secrets that the command set or removed, also to no effect. */
+  named: ReadonlySet<string>
+  choosesWallet: boolean
+  /** The chain must learn of this change, although the values may stay. */
+  needsRelease: boolean
+}
+
 /**
  * The index after a change. Seals again only if it has to: a new ciphertext is a new release.
- * @param change.named - Secrets that the command set or removed, also to no effect.
- * @param change.needsRelease - The chain must learn of this change, although the values may stay.
  * @throws UsageError for an invalid mnemonic
  */
-export function nextIndex(
-  before: OpenVault,
-  change: {
-    content: VaultContent
-    target: SealTarget
-    now: number
-    named: ReadonlySet<string>
-    choosesWallet: boolean
-    needsRelease: boolean
-  },
-): VaultIndex {
+export function nextIndex(before: OpenVault, change: Change): VaultIndex {
   const { index } = before
   const { content, target, now } = change
   const { values, references, keys } = content
-  const lineage = index?.lineage ?? NO_LINEAGE
-  const entries = Object.keys(values)
-  const changed = new Set([
-    ...differences(before.content.values, values).map(({ name }) => nameOfEntry(name)),
-    ...lineage.conflicts.filter((name) => change.named.has(name)),
-  ])
+
+  const changed = listChangedSecrets(before, change)
   const isRetargeted = index !== undefined && !isDeepStrictEqual(index.target, target)
   const isSame = changed.size === 0 && !isRetargeted && isDeepStrictEqual(index?.keys, keys)
   if (index && isSame && !change.needsRelease) return { ...index, references }
+
+  // Called only to refuse an invalid mnemonic.
   if (values[MNEMONIC] !== undefined) normaliseMnemonic(values[MNEMONIC])
   const sealed = sealTo(target, environmentOf(content))
+
+  // Each changed secret gets a new version, and so does a changed target.
   const earlier = index?.summary
+  let lineage = index?.lineage ?? NO_LINEAGE
+  if (isRetargeted) lineage = changeSetting(lineage, TARGET, now)
   const next = changeSecrets(
-    { summary: earlier, lineage: isRetargeted ? changeSetting(lineage, TARGET, now) : lineage },
-    { entries, changed, now },
+    { summary: earlier, lineage },
+    { entries: Object.keys(values), changed, now },
   )
+
   const origin = index?.base
   const summary = {
     ...summariseUnindexed(content, Buffer.from(sealed).toString('hex')),
@@ -182,8 +184,11 @@ export function nextIndex(
     ...next.versions,
     ...(origin && { base: origin.revision }),
   }
+  // The version of the mnemonic to which the user has consented.
   const wallet = change.choosesWallet ? versionsByName(summary).get(MNEMONIC) : undefined
+
   return {
+    // An existing index overrides these two.
     createdAt: now,
     unsigned: [],
     ...index,
@@ -195,6 +200,16 @@ export function nextIndex(
     history: earlier ? [...(index?.history ?? []), earlier.revision].slice(-MAX_HISTORY) : [],
     lineage: { ...next.lineage, ...(wallet !== undefined && { wallet }) },
   }
+}
+
+/** Naming a secret settles its merge conflict, which is a change even if the value stays. */
+function listChangedSecrets(before: OpenVault, { content, named }: Change): Set<string> {
+  const { conflicts } = before.index?.lineage ?? NO_LINEAGE
+  const edited = differences(before.content.values, content.values).map(({ name }) =>
+    nameOfEntry(name),
+  )
+  const settled = conflicts.filter((name) => named.has(name))
+  return new Set([...edited, ...settled])
 }
 
 export const encryptedEnvOf = ({ ciphertext }: VaultIndex): string =>
