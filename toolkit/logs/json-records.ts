@@ -44,8 +44,21 @@ export function createJsonScanner(emit: (record: JsonRecord) => void): JsonScann
 
   function emitFrame(frame: Frame): void {
     // Loki names the pod once for all records of a stream.
-    const origin: Origin = Object.assign({}, ...frames.map((one) => one.origin), frame.origin)
+    const origin: Origin = Object.assign({}, ...frames.map((outer) => outer.origin), frame.origin)
     emit({ origin, texts: frame.texts.splice(0) })
+  }
+
+  function open(bracket: '{' | '[', name: string): void {
+    if (name === 'columns') columns = []
+    frames.push({
+      isArray: bracket === '[',
+      name,
+      key: undefined,
+      items: 0,
+      field: undefined,
+      origin: {},
+      texts: [],
+    })
   }
 
   function close(): void {
@@ -78,39 +91,39 @@ export function createJsonScanner(emit: (record: JsonRecord) => void): JsonScann
       if (columns.length < MAX_COLUMNS) columns.push(value.slice(0, 64))
     } else addField(frame.origin, nameNext(frame, value), value)
     if (heldBytes < MAX_LINE_BYTES) return
-    for (const one of frames) if (one.texts.length > 0) emitFrame(one)
+    for (const outer of frames) if (outer.texts.length > 0) emitFrame(outer)
     heldBytes = 0
   }
 
-  /** @returns Whether JSON can have this token here. */
+  /** Applies a token to the innermost open object or array. @returns Whether JSON can have this token here. */
   function take(token: string): boolean {
     const frame = frames.at(-1)
     if (token === '}' || token === ']') {
-      if (frame?.isArray !== (token === ']')) return false
+      const closer = frame?.isArray ? ']' : '}'
+      if (frame === undefined || token !== closer) return false
       close()
       return true
     }
+
     const text = token.startsWith('"') ? tryJson(token) : undefined
-    if (frame?.isArray === false && frame.key === undefined) {
-      if (typeof text === 'string') frame.key = text
-      return frame.key !== undefined
+    const expectsKey = frame !== undefined && !frame.isArray && frame.key === undefined
+    if (expectsKey) {
+      if (typeof text !== 'string') return false
+      frame.key = text
+      return true
     }
+
+    // Anything else must be a value. Only an object or an array may stand at the top.
     if (token === '{' || token === '[') {
       if (frames.length === MAX_DEPTH) return false
-      const name = frame?.key ?? ''
-      if (name === 'columns') columns = []
-      frames.push({
-        isArray: token === '[',
-        name,
-        key: undefined,
-        items: 0,
-        field: undefined,
-        origin: {},
-        texts: [],
-      })
-    } else if (frame && typeof text === 'string') addValue(frame, text)
-    else if (frame && LITERAL.test(token)) addValue(frame, token === 'null' ? '' : token)
-    else return false
+      open(token, frame?.key ?? '')
+    } else {
+      const value = typeof text === 'string' ? text : readLiteral(token)
+      if (frame === undefined || value === undefined) return false
+      addValue(frame, value)
+    }
+
+    // The value has used up its key.
     if (frame) {
       frame.key = undefined
       frame.items++
@@ -142,6 +155,12 @@ export function createJsonScanner(emit: (record: JsonRecord) => void): JsonScann
     isOpen: () => frames.length > 0 || carried !== '',
     end,
   }
+}
+
+/** A number, a boolean or a null as text. */
+function readLiteral(token: string): string | undefined {
+  if (token === 'null') return ''
+  return LITERAL.test(token) ? token : undefined
 }
 
 /** @returns The index after the closing quote, or the text's length if there is none. */
