@@ -102,19 +102,6 @@ function* parseTokens(text: string, { refuse, countToken }: SyntaxContext): Gene
       if (index >= 0) throw refuse('malformed', offset + index, describeCharacter(lexeme, index))
     }
 
-    /** @returns The index of the first character that needs an escape, or -1. */
-    function findUnescaped(lexeme: string, isText: boolean): number {
-      const isQuoted = !isText && /^["']/.test(lexeme)
-      const checked = isQuoted ? lexeme.replace(KEPT_IN_QUOTES, ' ') : lexeme
-      return checked.search(NEEDS_ESCAPE)
-    }
-
-    /** A plain colon follows neither a quote nor a closing bracket. */
-    function isTagOrPlainColon(lexeme: string, characterBefore: string): boolean {
-      if (lexeme === ':') return /[^"'\]}]/.test(characterBefore)
-      return lexeme.startsWith('!')
-    }
-
     // To Go, `[a:, b]` holds the text "a:", `[!a, b]` one item, and `[?a]` a map.
     const touchesDelimiter = !isText && FLOW_DELIMITER.test(text.charAt(offset + lexeme.length))
     const isAmbiguous = isText
@@ -134,6 +121,19 @@ function* parseTokens(text: string, { refuse, countToken }: SyntaxContext): Gene
     previous = lexeme
   }
   yield* parser.end()
+}
+
+/** @returns The index of the first character that needs an escape, or -1. */
+function findUnescaped(lexeme: string, isText: boolean): number {
+  const isQuoted = !isText && /^["']/.test(lexeme)
+  const checked = isQuoted ? lexeme.replace(KEPT_IN_QUOTES, ' ') : lexeme
+  return checked.search(NEEDS_ESCAPE)
+}
+
+/** A plain colon follows neither a quote nor a closing bracket. */
+function isTagOrPlainColon(lexeme: string, characterBefore: string): boolean {
+  if (lexeme === ':') return /[^"'\]}]/.test(characterBefore)
+  return lexeme.startsWith('!')
 }
 
 /** Go ignores indentation in brackets and quotes; the library has no option for that. */
