@@ -4,7 +4,7 @@
  * @module
  */
 import { type EigenxConfig, parseStoredEigenxToml } from '../../helper/config/eigenx-toml.ts'
-import { readGuardTable } from '../../policy/guard-table.ts'
+import { type GuardTable, readGuardTable } from '../../policy/guard-table.ts'
 import { listLogRecipients } from '../../policy/judge/container-guard.ts'
 import { analyseFiles } from '../../policy/judge/judge.ts'
 import { describePorts } from '../../policy/open-ports.ts'
@@ -96,71 +96,115 @@ export function toWorkload(
   const { analysis, findings } = analyseFiles(data)
   const policy = readPolicy(data, analysis)
   const config = unlessRefused(() => parseStoredEigenxToml(data['eigenx.toml'] ?? ''))
-  const table = findings.some(({ code }) => code === 'GUARDED_START')
-    ? readGuardTable(data)
-    : undefined
+  const hasGuardedStart = findings.some(({ code }) => code === 'GUARDED_START')
+  const table = hasGuardedStart ? readGuardTable(data) : undefined
+
   const withVolume = (volume: EigenxConfig['volume']): readonly Container[] =>
     applyGuard(markFillable(applyVolume(policy?.containers ?? [], volume)), table, files)
-  const shown = withVolume(config?.volume)
-  const containers = isReviewedAsPlaceholder(config?.volume) ? withVolume(undefined) : shown
-  const isFilterKept =
-    table && policy?.containers.every(({ capabilities }) => !capabilities.some(mayRemoveFilter))
-  const volumePaths = config?.volume?.mounts.map(({ path }) => path) ?? []
-  const pod = {
-    enforcesShapes: RULE_SET_VERSIONS.get(analysis?.rules?.version ?? '') === true,
-    volumePaths,
-    sharedPaths: listSharedPaths(containers, config?.volume ? groupVolumePaths(config.volume) : []),
-    isWalletDerived: config?.mnemonic === 'derived',
-  }
-  const listed = analysis?.containers.filter(({ isSandbox }) => !isSandbox) ?? []
-  const open = findings.filter(({ code }) => !ASSESSED_BY_FIELD.has(code)).map(rewordForUsers)
-  const settings = listGuestSettings(data, findings)
-  const question = 'These files change how the guest pulls images or opens secrets. Is that safe?'
+  const shownContainers = withVolume(config?.volume)
+  // Some volumes are reviewed as their placeholders, so that stored review hashes stay valid.
+  const containers = isReviewedAsPlaceholder(config?.volume)
+    ? withVolume(undefined)
+    : shownContainers
+  const pod = podContextOf(containers, analysis, config)
+
+  const analysedContainers = analysis?.containers.filter(({ isSandbox }) => !isSandbox) ?? []
+  const openFindings = findings
+    .filter(({ code }) => !ASSESSED_BY_FIELD.has(code))
+    .map(rewordForUsers)
+  const guestSettings = listGuestSettings(data, findings)
+  const settings = [
+    ...listOlderRules(analysis, findings),
+    ...listPolicySettings(analysis, policy),
+    ...listUnguarded(containers, config),
+    ...listFileSettings(data, config),
+  ]
+
+  const containerDetails = policy
+    ? shownContainers.flatMap((container) => describeContainer(container, pod))
+    : analysedContainers.flatMap(outlineContainer)
+  const runs = [
+    ...containerDetails,
+    ...describePolicy(analysis, policy),
+    describeOpenPorts(config, table, policy),
+    ...listHelperAccess(config, table, policy?.containers),
+    ...describeSocket(config),
+    ...describeDiskServer(config?.volume),
+    ...linesOf('eigenx.toml', data),
+    ...guestSettings,
+    ...describeRefusals(openFindings),
+  ]
+
   return {
     sha384: bytesToHex(sha384),
     digest: `${algorithm}:${bytesToHex(digest)}`,
-    images: listed.map(({ image }) => image?.reference ?? 'an image that the policy does not name'),
+    images: analysedContainers.map(
+      ({ image }) => image?.reference ?? 'an image that the policy does not name',
+    ),
     containers,
     pod,
-    settings: [
-      ...listOlderRules(analysis, findings),
-      ...listPolicySettings(analysis, policy),
-      ...listUnguarded(containers, config),
-      ...listFileSettings(data, config),
-    ],
+    settings,
     config,
     logRecipients: listLogRecipients(data),
-    runs: [
-      ...(policy
-        ? shown.flatMap((container) => describeContainer(container, pod))
-        : listed.flatMap(({ image, args, env }): Detail[] => [
-            ['image', image?.reference ?? 'not named'],
-            ['command', JSON.stringify(args)],
-            ...env.map((variable): Detail => ['variable', variable]),
-          ])),
-      ...describePolicy(analysis, policy),
-      ['open ports', describePorts(isFilterKept ? config?.containerGuard?.openPorts : undefined)],
-      ...listHelperAccess(config, table, policy?.containers),
-      ...describeSocket(config),
-      ...describeDiskServer(config?.volume),
-      ...linesOf('eigenx.toml', data),
-      ...settings,
-      ...open.flatMap(({ severity, code, path, message }): Detail[] =>
-        severity === 'refuse' ? [[code, `${path}: ${message}`]] : [],
-      ),
-    ],
-    warnings: [
-      ...open.flatMap(({ severity, code, message }) =>
-        severity === 'warn' ? `${code}: ${message}` : [],
-      ),
-      ...(analysis?.logsReadable ? ['The host can read whatever the app prints.'] : []),
-    ],
-    problem: findProblem(open, analysis, policy && containers, config),
-    reviews: [
-      ...containers.flatMap((container) => reviewAccess(container, pod) ?? []),
-      ...(settings.length > 0 ? [reviewOf(question, settings)] : []),
-    ],
+    runs,
+    warnings: listWarnings(openFindings, analysis),
+    problem: findProblem(openFindings, analysis, policy && containers, config),
+    reviews: listReviews(containers, pod, guestSettings),
   }
+}
+
+function podContextOf(
+  containers: readonly Container[],
+  analysis?: PolicyAnalysis,
+  config?: EigenxConfig,
+): PodContext {
+  return {
+    enforcesShapes: RULE_SET_VERSIONS.get(analysis?.rules?.version ?? '') === true,
+    volumePaths: config?.volume?.mounts.map(({ path }) => path) ?? [],
+    sharedPaths: listSharedPaths(containers, config?.volume ? groupVolumePaths(config.volume) : []),
+    isWalletDerived: config?.mnemonic === 'derived',
+  }
+}
+
+/** What can be said of a container whose policy is not understood. */
+function outlineContainer({ image, args, env }: PolicyAnalysis['containers'][number]): Detail[] {
+  return [
+    ['image', image?.reference ?? 'not named'],
+    ['command', JSON.stringify(args)],
+    ...env.map((variable): Detail => ['variable', variable]),
+  ]
+}
+
+function describeOpenPorts(config?: EigenxConfig, table?: GuardTable, policy?: PolicyData): Detail {
+  const isFilterKept =
+    table && policy?.containers.every(({ capabilities }) => !capabilities.some(mayRemoveFilter))
+  return ['open ports', describePorts(isFilterKept ? config?.containerGuard?.openPorts : undefined)]
+}
+
+function describeRefusals(findings: readonly Finding[]): Detail[] {
+  return findings
+    .filter(({ severity }) => severity === 'refuse')
+    .map(({ code, path, message }): Detail => [code, `${path}: ${message}`])
+}
+
+function listWarnings(findings: readonly Finding[], analysis?: PolicyAnalysis): string[] {
+  const warnings = findings
+    .filter(({ severity }) => severity === 'warn')
+    .map(({ code, message }) => `${code}: ${message}`)
+  if (analysis?.logsReadable) warnings.push('The host can read whatever the app prints.')
+  return warnings
+}
+
+function listReviews(
+  containers: readonly Container[],
+  pod: PodContext,
+  guestSettings: Line[],
+): Review[] {
+  const accessReviews = containers.flatMap((container) => reviewAccess(container, pod) ?? [])
+  if (guestSettings.length === 0) return accessReviews
+
+  const question = 'These files change how the guest pulls images or opens secrets. Is that safe?'
+  return [...accessReviews, reviewOf(question, guestSettings)]
 }
 
 function readPolicy(data: Initdata['data'], analysis?: PolicyAnalysis): PolicyData | undefined {
@@ -187,7 +231,9 @@ function findProblem(
     return failed(`disguises a variable: ${padded.message.replace(/\.$/, '')}`)
   const hidden = containers?.map(assumeKnownSidecar).map(findHiddenCode).find(Boolean)
   if (hidden !== undefined) return failed(hidden)
-  if (containers?.some((one) => one.guarded?.mayHaveSidecar && findHiddenCode(one)))
+  if (
+    containers?.some((container) => container.guarded?.mayHaveSidecar && findHiddenCode(container))
+  )
     return UNKNOWN_SIDECAR
   if (containers === undefined || refusals.length > 0)
     return unknown('has a setting that this version cannot assess')
