@@ -79,8 +79,33 @@ export type Installed = {
   report: ImageReport | undefined
 }
 
+type InstallPlan = {
+  layout: Layout | undefined
+  node: GuestNode
+  anchor: AnchorChoice
+  hasNitroTpm: boolean
+  /** The command that runs the helper in the guest. */
+  helper: string
+  /** The text of each drop-in, by unit. */
+  dropIns: Readonly<Record<string, string>>
+  warnings: readonly string[]
+}
+
 /** @throws EigenxError CONFIG_INVALID if the image cannot run the helper */
 export function installHelper(root: Rootfs, options: InstallOptions): Installed {
+  const plan = planInstall(root, options)
+  const changes = applyPlan(root, plan, options)
+
+  const report = findAgent(root) === undefined ? undefined : checkRootfs(root)
+  const imageWarnings = report?.warnings ?? checkOutdated(root)
+
+  const programs = [HELPER_PROGRAM, plan.node.path]
+  if (plan.hasNitroTpm) programs.push(NITRO_PROGRAM)
+  return { programs, changes, warnings: [...plan.warnings, ...imageWarnings], report }
+}
+
+/** Validates the image and the options. Writes nothing. */
+function planInstall(root: Rootfs, options: InstallOptions): InstallPlan {
   if (findSystemd(root) === undefined)
     throw invalidImage(
       'the image has no systemd',
@@ -89,18 +114,22 @@ export function installHelper(root: Rootfs, options: InstallOptions): Installed 
   const layout = detectLayout(root)
   if (layout !== 'podvm' && options.anchor === 'pcr8')
     throw invalidImage('only a podVM image can anchor initdata in PCR 8', 'Omit --anchor.')
+
   const node = chooseNode(root, options.node)
   const anchor = layout === 'podvm' ? (options.anchor ?? defaultAnchor(root)) : 'none'
   const hasNitroTpm = options.nitroTpmAttest !== undefined || usesNitroTpm(root)
   const warnings = hasNitroTpm
     ? validateNitroProgram(root, layout, options.nitroTpmAttest ?? root.bytes(NITRO_PROGRAM))
     : []
+
   const helper = helperCommand(node, HELPER_PROGRAM)
   const dropIns =
     layout === 'podvm'
       ? podVmDropIns(root, anchor, hasNitroTpm, helper)
       : { [REST_UNIT]: RESOURCES_ONLY }
-  for (const tool of new Set([...ANCHOR_TOOLS[anchor], ...(hasNitroTpm ? NITRO_TOOLS : [])]))
+
+  const neededTools = new Set(ANCHOR_TOOLS[anchor].concat(hasNitroTpm ? NITRO_TOOLS : []))
+  for (const tool of neededTools)
     if (!hasProgram(root, tool))
       warnings.push(`Install ${tool} in the image: without it the guest powers off at boot.`)
   if (!node.isInspected) warnings.push(`${node.path} is not an ELF binary and was not checked.`)
@@ -109,23 +138,33 @@ export function installHelper(root: Rootfs, options: InstallOptions): Installed 
       'This is neither a Kata nor a podVM image. Run this command again after adding the agents.',
     )
 
+  return { layout, node, anchor, hasNitroTpm, helper, dropIns, warnings }
+}
+
+/** @returns A line for each change. */
+function applyPlan(root: Rootfs, plan: InstallPlan, options: InstallOptions): string[] {
+  const { layout, node, anchor, hasNitroTpm, helper, dropIns } = plan
   const changes = denyByDefault(root)
+
   if (options.node !== undefined) root.write(node.path, options.node, 0o755)
   root.write(HELPER_PROGRAM, options.program)
   changes.push(...enableHelper(root, layout ?? 'podvm', node))
   if (layout !== undefined) changes.push(enableVolume(root, layout, node))
+
   if (layout === 'podvm') changes.push(...closeLauncherInputs(root))
   if (layout === 'kata' || findAgent(root) !== undefined) changes.push(installGuard(root, helper))
-  for (const [unit, text] of layout === 'kata' ? [] : Object.entries(dropIns)) {
-    root.write(`${UNIT_FOLDER}/${unit}.d/${DROP_IN}`, text)
-    changes.push(`Added a drop-in to ${unit}`)
-  }
+  if (layout !== 'kata') changes.push(...addDropIns(root, dropIns))
+
   if (hasNitroTpm) changes.push(...installNitroTpm(root, options.nitroTpmAttest))
   else if (anchor === 'pcr8') changes.push('The guest now needs a vTPM to boot (see --anchor)')
-  const report = findAgent(root) === undefined ? undefined : checkRootfs(root)
-  warnings.push(...(report?.warnings ?? checkOutdated(root)))
-  const programs = [HELPER_PROGRAM, node.path, ...(hasNitroTpm ? [NITRO_PROGRAM] : [])]
-  return { programs, changes, warnings, report }
+  return changes
+}
+
+function addDropIns(root: Rootfs, dropIns: InstallPlan['dropIns']): string[] {
+  return Object.entries(dropIns).map(([unit, text]) => {
+    root.write(`${UNIT_FOLDER}/${unit}.d/${DROP_IN}`, text)
+    return `Added a drop-in to ${unit}`
+  })
 }
 
 function chooseNode(root: Rootfs, given?: Buffer): GuestNode & { isInspected: boolean } {
