@@ -14,7 +14,7 @@ import {
 import { type AppFacts, type Assessed, comingOf, evaluateAll, runningOf } from './releases.ts'
 import { count, type ImageSource, type ReviewEntry, type Row, rowOf } from './report.ts'
 import { reviewKnownRisks, reviewStrictly } from './reviews.ts'
-import { describeOutages, type SourceOptions, sourceRow } from './source.ts'
+import { describeOutages, type SourceOptions, type Sources, sourceRow } from './source.ts'
 
 export type CoverageOptions = SourceOptions & {
   accepted: readonly string[]
@@ -41,76 +41,112 @@ export async function checkCoverage(
   holders: readonly Assessed[],
   options: CoverageOptions,
 ): Promise<Coverage> {
-  const { accepted, repositories, strict } = options
-  const images = [...new Set(holders.toReversed().flatMap((one) => one.images))].filter(Boolean)
-  const containers = holders.flatMap((one) => one.workloads).flatMap((one) => one.containers)
-  const reviewable = new Set(containers.map(({ image }) => image))
-  const source = await sourceRow(images, true, options, reviewable)
-  const { row, sources, unattested } = source
-  const { configs, outages } = await readImageConfigs(
+  const provenance = await checkProvenance(holders, options)
+  const { sources, unattested } = provenance
+  const { configs, outages: configOutages } = await readImageConfigs(
     sources.map(({ image }) => image),
     options.readImageConfig,
   )
-  const { entries, openSettings, reviewed, hasOpenImages, unreviewed } = (
-    strict ? reviewStrictly : reviewKnownRisks
-  )({
+
+  const reviewHolders = options.strict ? reviewStrictly : reviewKnownRisks
+  const review = reviewHolders({
     holders,
     releases: app.releases,
     ahead: [...runningOf(app), ...comingOf(app)],
     attested: new Map(
-      sources.map((one) => [one.image, { ...one, config: configs.get(one.image) }]),
+      sources.map((source) => [source.image, { ...source, config: configs.get(source.image) }]),
     ),
     unattested: new Set(unattested),
-    accepted,
+    accepted: options.accepted,
   })
-  const settle = (one: Assessed): Assessed => (strict ? withoutReviews(one) : one)
-  const withOpenSettings = (verdict: Verdict): AppFacts =>
-    replaceReleases(
-      app,
-      new Map(
-        holders.map((one) => [
-          one,
-          withVerdict(settle(one), openSettings.has(one) ? verdict : undefined),
-        ]),
-      ),
-    )
-  const common = { sources, unreviewed, reviewed: new Set([...reviewed].map(({ id }) => id)) }
-  const causes = [...source.outages.values(), ...outages]
-  const offered = causes.length > 0 ? keepStableReviews(entries, holders) : entries
-  if (offered.length < entries.length)
+  const { entries, unreviewed } = review
+  const reviewed = new Set([...review.reviewed].map(({ id }) => id))
+
+  // Strict reviews take the place of a release's own reviews.
+  const inThisMode = (holder: Assessed): Assessed =>
+    options.strict ? withoutReviews(holder) : holder
+  const markOpenSettings = (verdict: Verdict): AppFacts => {
+    const mark = (holder: Assessed): Assessed =>
+      withVerdict(inThisMode(holder), review.openSettings.has(holder) ? verdict : undefined)
+    return replaceReleases(app, new Map(holders.map((holder) => [holder, mark(holder)])))
+  }
+
+  const outages = [...provenance.outages.values(), ...configOutages]
+  const stableReviews = outages.length > 0 ? keepStableReviews(entries, holders) : entries
+  const isBlockedByOutage = stableReviews.length < entries.length
+  if (isBlockedByOutage)
     return {
-      ...common,
-      row: withOutages(row, causes),
-      reviews: offered,
-      unattested: unattested.filter((image) => !source.outages.has(image)),
-      app: withOpenSettings(unknown('cannot be reviewed while a registry is unavailable')),
+      sources,
+      unreviewed,
+      reviewed,
+      row: withOutages(provenance.row, outages),
+      reviews: stableReviews,
+      unattested: unattested.filter((image) => !provenance.outages.has(image)),
+      app: markOpenSettings(unknown('cannot be reviewed while a registry is unavailable')),
     }
-  const warnings = [
-    ...(openSettings.size === 0 ? [] : ['Provenance does not cover the settings under review.']),
-    ...(hasOpenImages ? [] : unattested.map((image) => `${image}: ${PHRASES.sourceUnknown}.`)),
-  ]
-  const verdict =
-    row.result === 'passed'
-      ? worstVerdict(
-          evaluateSources(app, holders.map(settle), sources, repositories),
-          hasOpenImages ? toReview('Such an image needs a review with its settings.') : undefined,
-        )
-      : row
-  const unread = sources.filter(({ image }) => configs.get(image) === undefined)
-  const reason = [row.reason, verdict !== row && verdict.reason, describeUnread(unread.length)]
-    .filter(Boolean)
-    .join(' ')
+
+  let coverageVerdict: Verdict | undefined
+  if (provenance.row.result === 'passed')
+    coverageVerdict = worstVerdict(
+      evaluateSources(app, holders.map(inThisMode), sources, options.repositories),
+      review.hasOpenImages
+        ? toReview('Such an image needs a review with its settings.')
+        : undefined,
+    )
+
+  const unreadConfigs = sources.filter(({ image }) => configs.get(image) === undefined).length
   return {
-    row: rowOf(
-      'Source',
-      { result: verdict.result, reason, ...(verdict.needsReview && { needsReview: true }) },
-      { details: row.details, required: row.required, warnings },
+    row: extendRow(
+      provenance.row,
+      coverageVerdict,
+      unreadConfigs,
+      listWarnings(review, unattested),
     ),
-    ...common,
+    sources,
+    unreviewed,
+    reviewed,
     reviews: entries,
     unattested,
-    app: withOpenSettings(toReview('has a command or settings that its provenance does not cover')),
+    app: markOpenSettings(toReview('has a command or settings that its provenance does not cover')),
   }
+}
+
+function checkProvenance(holders: readonly Assessed[], options: SourceOptions): Promise<Sources> {
+  const newestFirst = holders.toReversed().flatMap((holder) => holder.images)
+  const images = [...new Set(newestFirst)].filter(Boolean)
+
+  const workloads = holders.flatMap((holder) => holder.workloads)
+  const containers = workloads.flatMap((workload) => workload.containers)
+  const reviewable = new Set(containers.map(({ image }) => image))
+  return sourceRow(images, true, options, reviewable)
+}
+
+function listWarnings(
+  { openSettings, hasOpenImages }: ReturnType<typeof reviewStrictly>,
+  unattested: readonly string[],
+): string[] {
+  const warnings: string[] = []
+  if (openSettings.size > 0) warnings.push('Provenance does not cover the settings under review.')
+  if (!hasOpenImages)
+    for (const image of unattested) warnings.push(`${image}: ${PHRASES.sourceUnknown}.`)
+  return warnings
+}
+
+/** @param coverageVerdict - If given, it replaces the row's result and adds to its reason. */
+function extendRow(
+  row: Row,
+  coverageVerdict: Verdict | undefined,
+  unreadConfigs: number,
+  warnings: string[],
+): Row {
+  const { result, needsReview } = coverageVerdict ?? row
+  const sentences = [row.reason, coverageVerdict?.reason, describeUnread(unreadConfigs)]
+  const reason = sentences.filter(Boolean).join(' ')
+  return rowOf(
+    'Source',
+    { result, reason, ...(needsReview && { needsReview: true }) },
+    { details: row.details, required: row.required, warnings },
+  )
 }
 
 /** A hash does not cover whether the configuration was read, so an earlier acceptance can still match. */
@@ -148,12 +184,13 @@ function evaluateSources(
     sources.flatMap(({ image, repository }) => (release?.images.includes(image) ? repository : []))
   // If no current image has provenance, the newest image that has it names the repository.
   const current = repositoriesOf(app.current)
-  const named = current.length > 0 ? current : sources.slice(0, 1).map((one) => one.repository)
-  const worst = evaluateAll(holders, (one) => {
-    const other = repositoriesOf(one).find((repository) => !named.includes(repository))
+  const named =
+    current.length > 0 ? current : sources.slice(0, 1).map((source) => source.repository)
+  const worst = evaluateAll(holders, (holder) => {
+    const other = repositoriesOf(holder).find((repository) => !named.includes(repository))
     return worstVerdict(
       // The rows Release and History say whether such a release fails.
-      one.code.result === 'failed' ? unknown(one.code.reason) : one.code,
+      holder.code.result === 'failed' ? unknown(holder.code.reason) : holder.code,
       other !== undefined && repositories.length === 0
         ? unknown(
             `was built from another repository, ${other}: name those that you trust with --repo`,
@@ -170,14 +207,14 @@ function evaluateSources(
   )
 }
 
-const withVerdict = (one: Assessed, verdict: Verdict | undefined): Assessed => ({
-  ...one,
-  code: worstVerdict(one.code, verdict),
-  custody: worstVerdict(one.custody, verdict),
+const withVerdict = (release: Assessed, verdict: Verdict | undefined): Assessed => ({
+  ...release,
+  code: worstVerdict(release.code, verdict),
+  custody: worstVerdict(release.custody, verdict),
 })
 
 function replaceReleases(app: AppFacts, changed: ReadonlyMap<Assessed, Assessed>): AppFacts {
-  const update = (one: Assessed): Assessed => changed.get(one) ?? one
+  const update = (release: Assessed): Assessed => changed.get(release) ?? release
   const { releases, served, current, pending, kept } = app
   return {
     ...app,

@@ -40,114 +40,156 @@ export type Signer = { appId: string; masterPublicKey: string; generation: numbe
 export type VerifyEvidence = (
   signer: Signer,
   attestation: Readonly<Record<string, unknown>>,
-) => Promise<
-  Pick<AttestedData, 'data' | 'vouchedBy' | 'environment'> & {
-    enforcesInitdata: boolean
-    /** `refused`: the image is not listed with `hardened_boot`, and the network requires that. */
-    boot: 'hardened' | 'unhardened' | 'refused'
-    /** The host's TCB is out of date, and passes only because of a grace period. */
-    isInGrace: boolean
-    details: Detail[]
-  }
->
+) => Promise<Attested>
+
+export type Attested = Pick<AttestedData, 'data' | 'vouchedBy' | 'environment'> & {
+  enforcesInitdata: boolean
+  /** `refused`: the image is not listed with `hardened_boot`, and the network requires that. */
+  boot: 'hardened' | 'unhardened' | 'refused'
+  /** The host's TCB is out of date, and passes only because of a grace period. */
+  isInGrace: boolean
+  details: Detail[]
+}
 
 type Crl = Parameters<typeof openSnpCrl>[0]
+type Collateral = { crls: readonly Crl[]; tdx?: TdxCollateral | undefined }
+/** The AMD product or Intel platform whose collateral a verification has asked for. */
+type Wanted = { product?: string; fmspc?: string }
+type Services = KmsConfig['collateral']
+type Policy = ReturnType<typeof settingsAt>
 
 export function createEvidenceVerifier(
   config: KmsConfig,
   anchors: Anchors,
   now: () => Date,
 ): VerifyEvidence {
-  const { collateral: services } = config
-  const options = { timeoutMs: services.timeoutMs }
-  // The vendors' services have no collateral for a devnet's simulated chips.
-  const queriesAmd = anchors.snp === AMD_ANCHORS || isLoopbackUrl(services.amdUrl)
-  const queriesIntel = anchors.tdx === INTEL_ANCHORS || isLoopbackUrl(services.intelUrl)
-
-  const fetchVceks = async (text: unknown): Promise<Uint8Array[]> => {
-    const ids = unlessRefused(() => {
-      const evidence = recogniseEvidence(utf8ToBytes(String(text))).parse()
-      return findMissingVcek(evidence, anchors.snp)?.ids
-    })
-    if (ids === undefined) return []
-    for (const id of queriesAmd ? ids : []) {
-      const url = vcekUrl(id, services.amdUrl)
-      const response = await download(url, CERTIFICATE_LIMIT, options).catch(asNothing)
-      if (response !== undefined) return [response.body]
-    }
-    throw notAtKds('VCEK')
-  }
-
   return async (signer, attestation) => {
-    const certificates = await fetchVceks(attestation.evidence)
-    const wanted: { product?: string; fmspc?: string } = {}
-    const verify = (crls: readonly Crl[], collateral?: TdxCollateral) => {
+    const certificates = await fetchVceks(attestation.evidence, config.collateral, anchors)
+
+    const wanted: Wanted = {}
+    const verifyWith = (collateral: Collateral): Attested => {
       const nowSeconds = Math.floor(now().getTime() / 1000)
       const policy = settingsAt(decisionSettings(config), nowSeconds)
-      const trust: EvidenceTrust = {
-        anchors: anchors.snp,
-        ...cloudAnchorsOf(anchors),
-        revocation: {
-          memory: createSnpRevocationMemory(),
-          lists: (product) => {
-            wanted.product = product
-            return crls.map((crl) => openSnpCrl(crl, anchors.snp, new Map(), nowSeconds))
-          },
-        },
-        tdx: {
-          anchors: anchors.tdx,
-          sources: {
-            findCollateral: ({ fmspc }) => {
-              wanted.fmspc = fmspc
-              return collateral
-            },
-          },
-        },
-      }
+      const trust = createTrust(anchors, collateral, nowSeconds, wanted)
       const input = { ...signer, attestation, certificates, trust, policy, nowSeconds }
-      const { data, vouchedBy, claims, initdata, environment } = verifyAttestation(input)
-      const { measurement } = factsOf(claims)
-      const details: Detail[] = [
-        ['hardware', TEE_NAMES[platformOfClaims(claims)]],
-        ...(measurement === undefined ? [] : [['measurement', measurement] as const]),
-      ]
-      let isInGrace = false
-      appraiseEvidence(claims, policy, nowSeconds, [], () => {
-        isInGrace = true
-      })
-      const bound = bindEvidence(claims, initdata, policy)
-      const otherwise = policy.requireHardenedBoot ? 'refused' : 'unhardened'
-      const boot = bound.imageHasHardenedBoot ? 'hardened' : otherwise
-      return {
-        data,
-        vouchedBy,
-        ...(environment && { environment }),
-        enforcesInitdata: bound.imageEnforcesInitdata,
-        boot,
-        isInGrace,
-        details,
-      } as const
+      return describeAttested(verifyAttestation(input), policy, nowSeconds)
     }
+
+    // The first attempt has no collateral. If it needs some, it records which in `wanted`.
     try {
-      return verify([])
+      return verifyWith({ crls: [] })
     } catch (error) {
-      const lacksCrl = isEigenxError(error) && Object(error.details).check === 'snp.crl.present'
-      if (!lacksCrl && !isEigenxError(error, 'COLLATERAL_UNAVAILABLE')) throw error
+      if (!lacksCollateral(error)) throw error
     }
-    const crls: Crl[] = []
-    for (const list of SNP_LISTS.filter(
-      ({ product }) => queriesAmd && product === wanted.product,
-    )) {
-      const der = await fetchSnpCrl(list, services, options).catch(asNothing)
-      if (der !== undefined) crls.push({ ...list, der })
-    }
-    if (wanted.product !== undefined && crls.length === 0) throw notAtKds('CRL')
-    const collateral =
-      queriesIntel && wanted.fmspc !== undefined
-        ? await fetchTdxCollateral(wanted.fmspc, services, options).catch(asNothing)
-        : undefined
-    return verify(crls, collateral)
+    return verifyWith(await fetchCollateral(wanted, config.collateral, anchors))
   }
+}
+
+/** @param wanted - Receives what the verifier looks up. */
+function createTrust(
+  anchors: Anchors,
+  { crls, tdx }: Collateral,
+  nowSeconds: number,
+  wanted: Wanted,
+): EvidenceTrust {
+  return {
+    anchors: anchors.snp,
+    ...cloudAnchorsOf(anchors),
+    revocation: {
+      memory: createSnpRevocationMemory(),
+      lists: (product) => {
+        wanted.product = product
+        return crls.map((crl) => openSnpCrl(crl, anchors.snp, new Map(), nowSeconds))
+      },
+    },
+    tdx: {
+      anchors: anchors.tdx,
+      sources: {
+        findCollateral: ({ fmspc }) => {
+          wanted.fmspc = fmspc
+          return tdx
+        },
+      },
+    },
+  }
+}
+
+function describeAttested(
+  { data, vouchedBy, claims, initdata, environment }: AttestedData,
+  policy: Policy,
+  nowSeconds: number,
+): Attested {
+  const { measurement } = factsOf(claims)
+  const details: Detail[] = [['hardware', TEE_NAMES[platformOfClaims(claims)]]]
+  if (measurement !== undefined) details.push(['measurement', measurement])
+
+  let isInGrace = false
+  appraiseEvidence(claims, policy, nowSeconds, [], () => {
+    isInGrace = true
+  })
+
+  const bound = bindEvidence(claims, initdata, policy)
+  const withoutHardening = policy.requireHardenedBoot ? 'refused' : 'unhardened'
+  return {
+    data,
+    vouchedBy,
+    ...(environment && { environment }),
+    enforcesInitdata: bound.imageEnforcesInitdata,
+    boot: bound.imageHasHardenedBoot ? 'hardened' : withoutHardening,
+    isInGrace,
+    details,
+  }
+}
+
+function lacksCollateral(error: unknown): boolean {
+  const lacksCrl = isEigenxError(error) && Object(error.details).check === 'snp.crl.present'
+  return lacksCrl || isEigenxError(error, 'COLLATERAL_UNAVAILABLE')
+}
+
+// The vendors' services have no collateral for a devnet's simulated chips.
+const queriesAmd = (services: Services, anchors: Anchors): boolean =>
+  anchors.snp === AMD_ANCHORS || isLoopbackUrl(services.amdUrl)
+const queriesIntel = (services: Services, anchors: Anchors): boolean =>
+  anchors.tdx === INTEL_ANCHORS || isLoopbackUrl(services.intelUrl)
+
+async function fetchVceks(
+  text: unknown,
+  services: Services,
+  anchors: Anchors,
+): Promise<Uint8Array[]> {
+  const ids = unlessRefused(() => {
+    const evidence = recogniseEvidence(utf8ToBytes(String(text))).parse()
+    return findMissingVcek(evidence, anchors.snp)?.ids
+  })
+  if (ids === undefined) return []
+  if (!queriesAmd(services, anchors)) throw notAtKds('VCEK')
+
+  const options = { timeoutMs: services.timeoutMs }
+  for (const id of ids) {
+    const url = vcekUrl(id, services.amdUrl)
+    const response = await download(url, CERTIFICATE_LIMIT, options).catch(asNothing)
+    if (response !== undefined) return [response.body]
+  }
+  throw notAtKds('VCEK')
+}
+
+async function fetchCollateral(
+  wanted: Wanted,
+  services: Services,
+  anchors: Anchors,
+): Promise<Collateral> {
+  const options = { timeoutMs: services.timeoutMs }
+
+  const crls: Crl[] = []
+  const lists = queriesAmd(services, anchors) ? SNP_LISTS : []
+  for (const list of lists.filter(({ product }) => product === wanted.product)) {
+    const der = await fetchSnpCrl(list, services, options).catch(asNothing)
+    if (der !== undefined) crls.push({ ...list, der })
+  }
+  if (wanted.product !== undefined && crls.length === 0) throw notAtKds('CRL')
+
+  if (!queriesIntel(services, anchors) || wanted.fmspc === undefined) return { crls }
+  return { crls, tdx: await fetchTdxCollateral(wanted.fmspc, services, options).catch(asNothing) }
 }
 
 const notAtKds = (files: string): EigenxError =>

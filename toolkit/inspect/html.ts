@@ -62,13 +62,13 @@ const BACKGROUND = ['user', 'capabilities', 'host adds variables', 'eigenx.toml'
 const OPEN_RELEASES = 8
 
 export function renderReport(report: Report): string {
-  const { title, sentence } = summarise(report)
-  const { app, url, rows, verdict, changes } = report
+  const { title } = summarise(report)
+  const { app, url, rows } = report
   const roots = describeRoots(report)
-  const warnings = rows.flatMap((one) => one.warnings).length
   const checks = html`<h2>Checks</h2>\n<div class="card">${rows.map(check)}</div>`
   // A returning reader came for the changes. A whole review can fill many screens.
-  const hasChanges = report.reviews?.some((one) => one.changes)
+  const hasChanges = report.reviews?.some((review) => review.changes)
+
   return String(html`<!doctype html>
 <html lang="en">
 <meta charset="utf-8">
@@ -78,7 +78,28 @@ export function renderReport(report: Report): string {
 <style>${raw(STYLE)}</style>
 <main>
 <p class="brand">eigenx-tee · app verification report</p>
-<header class="${verdict}">
+${header(report)}
+${roots && html`<p class="notice">${roots}</p>`}
+${changesNotice(report)}
+${hasChanges ? [reviews(report), checks] : [checks, reviews(report)]}
+${unreviewedSettings(report)}
+${running(report)}
+<h2>Chain of trust</h2>
+<ol class="chain">${chainOfTrust(report)}</ol>
+${timeline(report)}
+${operators(report)}
+${footer(report)}
+</main>
+</html>
+`)
+}
+
+function header(report: Report): Html {
+  const { title, sentence } = summarise(report)
+  const { app, url, rows, verdict } = report
+  const warnings = rows.flatMap((row) => row.warnings).length
+
+  return html`<header class="${verdict}">
   <span class="mark" aria-hidden="true">${MARKS[verdict]}</span>
   <div>
     <h1>${title}</h1>
@@ -95,30 +116,32 @@ export function renderReport(report: Report): string {
   </dl>
   ${listCaveats(report).map((caveat) => html`<p class="notice">${caveat}</p>`)}
   <div class="limits"><b>This does not cover</b><ul>${listLimits(report).map((limit) => html`<li>${limit}</li>`)}</ul></div>
-</header>
-${roots && html`<p class="notice">${roots}</p>`}
-${changes?.length ? html`<div class="notice"><b>Changed since the earlier report</b>${changes.map((change) => html`<div>${change}</div>`)}</div>` : ''}
-${hasChanges ? [reviews(report), checks] : [checks, reviews(report)]}
-${report.unreviewed?.length ? html`<h2>Settings that nobody reviewed</h2><section class="card padded review unknown">${table(report.unreviewed)}</section>` : ''}
-${running(report)}
-<h2>Chain of trust</h2>
-<ol class="chain">${chainOfTrust(report)}</ol>
-${timeline(report)}
-${operators(report)}
-<footer>
+</header>`
+}
+
+function changesNotice({ changes }: Report): Html | '' {
+  if (!changes?.length) return ''
+  const lines = changes.map((change) => html`<div>${change}</div>`)
+  return html`<div class="notice"><b>Changed since the earlier report</b>${lines}</div>`
+}
+
+function unreviewedSettings({ unreviewed }: Report): Html | '' {
+  if (!unreviewed?.length) return ''
+  return html`<h2>Settings that nobody reviewed</h2><section class="card padded review unknown">${table(unreviewed)}</section>`
+}
+
+function footer({ app, url }: Report): Html {
+  return html`<footer>
   <p>Anybody can edit a file like this one. To be sure, repeat the checks with a network file that you trust:</p>
   <p><code>eigenx-tee inspect ${url ? shellWord(url) : app}${url && app && ` --app ${app}`} --network network.toml --strict</code></p>
-</footer>
-</main>
-</html>
-`)
+</footer>`
 }
 
 const dateOf = (seconds: number): string =>
   `${formatTime(Math.floor(seconds)).slice(0, 16).replace('T', ' ')} UTC`
 
-const badge = (one: Row): Html =>
-  html`<span class="badge ${one.result}">${MARKS[one.result]} ${nameResult(one)}</span>`
+const badge = (row: Row): Html =>
+  html`<span class="badge ${row.result}">${MARKS[row.result]} ${nameResult(row)}</span>`
 
 const table = (details: readonly Detail[]): Html =>
   html`<table class="lines">${details.map(
@@ -187,7 +210,7 @@ function chainOfTrust({
   liveRelease,
   unattested,
 }: Report): Html[] {
-  const find = (name: Row['name']): Row | undefined => rows.find((one) => one.name === name)
+  const find = (name: Row['name']): Row | undefined => rows.find((row) => row.name === name)
   const link = (name: Row['name'], title: string, value: string | undefined, claim: string) => {
     const { result, needsReview } = find(name) ?? {}
     const unknown = needsReview ? 'Needs review' : 'Not verified'
@@ -202,7 +225,7 @@ function chainOfTrust({
   const hardware = find('Live')?.details.find(([label]) => label === 'hardware')?.[1]
   const shown = releases.find(({ id }) => id === (liveRelease ?? state?.current?.id))
   const [image, ...images] = shown?.images ?? []
-  const source = sources.find((one) => one.image === image)
+  const source = sources.find((candidate) => candidate.image === image)
   const more = images.length > 0 ? ` and ${images.length} more` : ''
   const digest = image?.split('sha256:')[1]
   const commit =
@@ -225,10 +248,10 @@ function chainOfTrust({
   ]
 }
 
-function check(one: Row): Html {
-  const { name, result, reason, warnings, details } = one
+function check(row: Row): Html {
+  const { name, result, reason, warnings, details } = row
   return html`<section class="check">
-  <div>${badge(one)}</div>
+  <div>${badge(row)}</div>
   <div><h3>${name}</h3><small>${ROW_CAPTIONS[name]}</small></div>
   <div><p>${reason}</p>${warnings.map((warning) => html`<p class="warning">${warning}</p>`)}
     ${details.length > 0 && html`<details ${result === 'failed' && 'open'}><summary>Details</summary>${table(details)}</details>`}</div>

@@ -29,7 +29,7 @@ import {
   type SetFacts,
 } from './chain-rows.ts'
 import { listTrustedClouds } from './clouds.ts'
-import { type CoverageOptions, checkCoverage } from './coverage.ts'
+import { type Coverage, type CoverageOptions, checkCoverage } from './coverage.ts'
 import { createEvidenceVerifier } from './evidence.ts'
 import { type LiveResult, liveRows, unverifiedRows } from './live-rows.ts'
 import { readApp, readSet } from './read-chain.ts'
@@ -124,60 +124,87 @@ export async function evaluateApp(
   facts: AppFacts,
   live: LiveResult,
 ): Promise<Omit<Findings, keyof Subject>> {
-  const active = facts.current?.release ? activeOf(facts.current.release) : 0
-  const generations = [...new Set([active, ...keysOf(facts.served), live.generation ?? active])]
-  const options = { repositories: [], accepted: [], readImageConfig, ...input }
+  const generations = listGenerationsInUse(facts, live)
   const holders = allHoldersOf(facts, generations)
-  const source = await checkCoverage(facts, holders, options)
-  const { app } = source
+
+  const options = { repositories: [], accepted: [], readImageConfig, ...input }
+  const coverage = await checkCoverage(facts, holders, options)
+  const { app } = coverage
   const state = stateOf(app, set)
-  // With --repo, exit code 0 says that nothing but that source ran, so no review may be open.
-  const isDue = options.repositories.length > 0 && source.reviews.some((one) => !one.isAccepted)
-  const due = (one: Row): Row => ({ ...one, required: one.required || isDue })
-  const containers = [...runningOf(app), ...comingOf(app)].flatMap(({ workloads }) =>
-    workloads.flatMap((workload) => workload.containers),
-  )
-  const hasCodeReview = ({ id }: Assessed): boolean => source.reviewed.has(id)
-  const hasReview = (one: Assessed): boolean =>
-    hasCodeReview(one) || one.reviews.identity.length > 0
-  const hasSourceReview =
-    source.unattested.length > 0 ||
-    (!input.strict && holders.some(({ reviews }) => reviews.code.length > 0))
+  const chainRows = listChainRows(coverage, set, holders, generations, options)
+
   return {
-    rows: [
-      operatorsRow(set),
-      controlRow(app, input.minDelay),
-      markAccepted(due(releaseRow(app)), runningOf(app).some(hasReview)),
-      markAccepted(source.row, hasSourceReview),
-      markAccepted(
-        due(historyRow(app, set, generations)),
-        findHolders(app.releases, generations).some(hasCodeReview),
-      ),
-      markAccepted(due(pendingRow(app, set)), comingOf(app).some(hasReview)),
-      ...live.rows,
-    ],
+    rows: [...chainRows, ...live.rows],
     state,
-    releases: listReleases(app, (one) => custodyIn(set, one)),
+    releases: listReleases(app, (release) => custodyIn(set, release)),
     threshold: set.epoch?.threshold ?? null,
     operators: set.members,
-    sources: source.sources,
-    reviews: source.reviews,
+    sources: coverage.sources,
+    reviews: coverage.reviews,
     isStrict: input.strict === true,
-    unreviewed: source.unreviewed,
-    unattested: source.unattested,
+    unreviewed: coverage.unreviewed,
+    unattested: coverage.unattested,
     trustedClouds: listTrustedClouds(holders, set.methods ?? []),
-    secretAddresses: [...new Set(containers.flatMap(listSecretAddresses))],
+    secretAddresses: secretAddressesOf(app),
     hasVolume: hasVolume(facts, holders),
-    isOwnerRegistrar: [app.owner, ...(app.admins ?? [])].some(
-      (account) => account.toLowerCase() === set.registrar?.toLowerCase(),
-    ),
+    isOwnerRegistrar: isOwnerRegistrar(app, set),
     liveRelease: live.release ?? null,
     changes: input.earlier ? changesSince(input.earlier.state, state) : null,
   }
 }
 
-const markAccepted = (one: Row, hasReview: boolean): Row =>
-  hasReview && one.result === 'passed' ? { ...one, isAccepted: true } : one
+/** The key generations of the current release, of all served releases, and of the visited pod. */
+function listGenerationsInUse(facts: AppFacts, live: LiveResult): number[] {
+  const active = facts.current?.release ? activeOf(facts.current.release) : 0
+  return [...new Set([active, ...keysOf(facts.served), live.generation ?? active])]
+}
+
+function listChainRows(
+  coverage: Coverage,
+  set: SetFacts,
+  holders: readonly Assessed[],
+  generations: number[],
+  options: CoverageOptions & Pick<Inspection, 'minDelay'>,
+): Row[] {
+  const { app } = coverage
+
+  // With --repo, exit code 0 says that nothing but that source ran, so no review may be open.
+  const isReviewDue =
+    options.repositories.length > 0 && coverage.reviews.some((review) => !review.isAccepted)
+  const requireIfDue = (check: Row): Row => ({ ...check, required: check.required || isReviewDue })
+
+  const hasCodeReview = ({ id }: Assessed): boolean => coverage.reviewed.has(id)
+  const hasReview = (release: Assessed): boolean =>
+    hasCodeReview(release) || release.reviews.identity.length > 0
+  const hasSourceReview =
+    coverage.unattested.length > 0 ||
+    (!options.strict && holders.some(({ reviews }) => reviews.code.length > 0))
+  const hasHistoryReview = findHolders(app.releases, generations).some(hasCodeReview)
+
+  return [
+    operatorsRow(set),
+    controlRow(app, options.minDelay),
+    markAccepted(requireIfDue(releaseRow(app)), runningOf(app).some(hasReview)),
+    markAccepted(coverage.row, hasSourceReview),
+    markAccepted(requireIfDue(historyRow(app, set, generations)), hasHistoryReview),
+    markAccepted(requireIfDue(pendingRow(app, set)), comingOf(app).some(hasReview)),
+  ]
+}
+
+function secretAddressesOf(app: AppFacts): string[] {
+  const containers = [...runningOf(app), ...comingOf(app)].flatMap(({ workloads }) =>
+    workloads.flatMap((workload) => workload.containers),
+  )
+  return [...new Set(containers.flatMap(listSecretAddresses))]
+}
+
+function isOwnerRegistrar({ owner, admins }: AppFacts, { registrar }: SetFacts): boolean {
+  const accounts = [owner, ...(admins ?? [])]
+  return accounts.some((account) => account.toLowerCase() === registrar?.toLowerCase())
+}
+
+const markAccepted = (check: Row, hasReview: boolean): Row =>
+  hasReview && check.result === 'passed' ? { ...check, isAccepted: true } : check
 
 /** @returns The reason instead, if the providers fail or disagree. */
 function readChain({ network, rpcUrls, initdata = [], accepted, now }: Inspection, app: Address) {

@@ -5,7 +5,7 @@ import { base58 } from '@scure/base'
 import { bytesToHex, parseHex, utf8ToBytes } from '../../sdk/bytes.ts'
 import { hashEnvironment } from '../../sdk/crypto/environment-claim.ts'
 import { tlsProofKey } from '../../sdk/crypto/key-proof.ts'
-import { isEigenxError } from '../../sdk/errors.ts'
+import { type EigenxError, isEigenxError } from '../../sdk/errors.ts'
 import { nonceStatement } from '../../sdk/well-known.ts'
 import { encodePublicEnv } from '../../sdk/wire/secrets.ts'
 import { activeOf } from '../chain/generations.ts'
@@ -13,7 +13,7 @@ import { refusesUnhardenedBoot } from '../chain/pins.ts'
 import { declaredEnv } from '../chain/release-info.ts'
 import { formatCaaRecord } from '../live/caa.ts'
 import { findProofKind, type Visit } from '../live/response.ts'
-import type { Signer, VerifyEvidence } from './evidence.ts'
+import type { Attested, Signer, VerifyEvidence } from './evidence.ts'
 import type { AppFacts, Assessed } from './releases.ts'
 import { type Detail, type Row, row } from './report.ts'
 
@@ -85,70 +85,106 @@ function hasEnvironment({ release }: Assessed, sha256: string): boolean {
 const valuesOf = ({ release }: Assessed): unknown =>
   release && [release.encryptedEnv, declaredEnv(release)]
 
-/** @param pinning - The releases that pin the pod's initdata. */
+/** The releases that pin the pod's initdata. */
+type Pinning = Record<'served' | 'all', readonly Assessed[]>
+/** A row that has passed also has the pod's release and the source of its mnemonic. */
+type LiveRow = Row & { running?: Assessed; mnemonic?: string }
+
+const UNHARDENED = 'The network file does not list this guest image with hardened_boot'
+
+const fail = (reason: string, details: Detail[] = []): Row =>
+  required('Live', 'failed', reason, { details })
+const undecided = (reason: string, details: Detail[]): Row =>
+  required('Live', 'unknown', reason, { details })
+
+/** Whether fresh evidence shows a pod of this app, with the configuration of a served release. */
 async function liveRow(
   { visit, app, facts, verify }: LiveInput,
   signer: Signer,
-  pinning: Record<'served' | 'all', readonly Assessed[]>,
-): Promise<Row & { running?: Assessed; mnemonic?: string }> {
-  const fail = (reason: string, details: Detail[] = []): Row =>
-    required('Live', 'failed', reason, { details })
+  pinning: Pinning,
+): Promise<LiveRow> {
   if (signer.appId.toLowerCase() !== app)
     return fail(`The server says that it is another app, ${signer.appId}.`)
+
   const attested = await verify(signer, visit.document.attestation).catch((error: unknown) => {
     if (!isEigenxError(error)) throw error
     return error
   })
-  if (isEigenxError(attested)) {
-    const { code, shortMessage } = attested
-    if (code === 'COLLATERAL_UNAVAILABLE')
-      return required('Live', 'unknown', `The evidence cannot be verified: ${shortMessage}.`)
-    return fail(
-      code === 'APP_ID_MISMATCH'
-        ? `The attestation is not signed with this app’s key (generation ${signer.generation}) under this network’s master key.`
-        : `The evidence is refused (${code}).`,
-      [['cause', shortMessage]],
-    )
-  }
-  if (bytesToHex(attested.data) !== bytesToHex(utf8ToBytes(nonceStatement(visit.nonce))))
-    return fail('The attestation is for another nonce, so it may be a replay.')
+  if (isEigenxError(attested)) return refusedEvidenceRow(attested, signer)
+
+  const isFresh = bytesToHex(attested.data) === bytesToHex(utf8ToBytes(nonceStatement(visit.nonce)))
+  if (!isFresh) return fail('The attestation is for another nonce, so it may be a replay.')
   if (attested.vouchedBy === 'self')
     return fail(
       'The network file does not list this guest image as one that proves its configuration.',
     )
+
   const { algorithm, digest } = visit.document.attestation.initdata
   const details: Detail[] = [...attested.details, ['initdata', `${algorithm}:${digest}`]]
-  if (pinning.served.length === 0) {
-    const old = pinning.all.at(-1)
-    const mayMatch = facts.served.some(
-      ({ pins, workloads }) =>
-        pins.length === 0 || (algorithm !== 'sha384' && workloads.length < pins.length),
-    )
-    if (old === undefined && mayMatch) {
-      const reason =
-        'The evidence is genuine, but the release has no configuration to compare it with.'
-      return required('Live', 'unknown', reason, { details })
-    }
-    return fail(
-      old === undefined
-        ? 'The pod runs a configuration that no served release pins.'
-        : `The pod runs release ${old.id}, which operators do not serve now.`,
-    )
-  }
+  if (pinning.served.length === 0)
+    return unservedInitdataRow(pinning, facts.served, algorithm, details)
   if (!attested.enforcesInitdata) {
     const reason = 'The network file does not list this guest image as enforcing its configuration.'
-    return required('Live', 'unknown', reason, { details })
+    return undecided(reason, details)
   }
+
+  return runningReleaseRow(attested, pinning, facts.served[0], details)
+}
+
+function refusedEvidenceRow(
+  { code, shortMessage }: Pick<EigenxError, 'code' | 'shortMessage'>,
+  signer: Signer,
+): Row {
+  if (code === 'COLLATERAL_UNAVAILABLE')
+    return required('Live', 'unknown', `The evidence cannot be verified: ${shortMessage}.`)
+  return fail(
+    code === 'APP_ID_MISMATCH'
+      ? `The attestation is not signed with this app’s key (generation ${signer.generation}) under this network’s master key.`
+      : `The evidence is refused (${code}).`,
+    [['cause', shortMessage]],
+  )
+}
+
+function unservedInitdataRow(
+  pinning: Pinning,
+  served: readonly Assessed[],
+  algorithm: string,
+  details: Detail[],
+): Row {
+  const old = pinning.all.at(-1)
+  if (old !== undefined)
+    return fail(`The pod runs release ${old.id}, which operators do not serve now.`)
+
+  // Pins are SHA-384 digests. Any other digest can be compared only with a known document.
+  const mayMatch = served.some(
+    ({ pins, workloads }) =>
+      pins.length === 0 || (algorithm !== 'sha384' && workloads.length < pins.length),
+  )
+  if (!mayMatch) return fail('The pod runs a configuration that no served release pins.')
+
+  const reason = 'The evidence is genuine, but the release has no configuration to compare it with.'
+  return undecided(reason, details)
+}
+
+/** Finds the served release whose values and secrets the pod has, and checks how the pod booted. */
+function runningReleaseRow(
+  attested: Attested,
+  pinning: Pinning,
+  newestServed: Assessed | undefined,
+  evidenceDetails: Detail[],
+): LiveRow {
   const { environment } = attested
   if (environment === undefined) {
     const reason = 'The attestation does not say which values and secrets the pod has.'
-    return required('Live', 'unknown', reason, { details })
+    return undecided(reason, evidenceDetails)
   }
-  details.push(['environment', environment.sha256], ['mnemonic', environment.mnemonic])
-  const booted = pinning.all.filter((one) => hasEnvironment(one, environment.sha256))
+  const { sha256, mnemonic } = environment
+  const details: Detail[] = [...evidenceDetails, ['environment', sha256], ['mnemonic', mnemonic]]
+
+  const booted = pinning.all.filter((release) => hasEnvironment(release, sha256))
   // Publishing a release again, to disclose it or to close its window, changes nothing for a pod.
-  const running = pinning.served.find((one) =>
-    booted.some((was) => isDeepStrictEqual(valuesOf(was), valuesOf(one))),
+  const running = pinning.served.find((served) =>
+    booted.some((release) => isDeepStrictEqual(valuesOf(release), valuesOf(served))),
   )
   if (running === undefined)
     return fail(
@@ -157,23 +193,27 @@ async function liveRow(
         : `The pod still has the values and secrets of release ${booted[0].id}, which operators do not serve now.`,
       details,
     )
+
+  if (attested.boot === 'refused') return fail(`${UNHARDENED}, which the network requires.`)
+  if (attested.boot !== 'hardened' && refusesUnhardenedBoot(running.release?.publicEnv ?? {}))
+    return fail(`${UNHARDENED}, which release ${running.id} requires.`)
+
+  const warnings = listHostWarnings(attested)
+  if (running !== newestServed)
+    warnings.push(`Release ${running.id} is the previous one, and still in its rollout window.`)
+  const reason = `Fresh evidence from a listed guest image shows a pod of release ${running.id}.`
+  return { ...required('Live', 'passed', reason, { details, warnings }), running, mnemonic }
+}
+
+function listHostWarnings(attested: Attested): string[] {
   const warnings: string[] = []
   if (attested.isInGrace)
     warnings.push(
       'The host’s firmware or microcode is out of date, and lacks security fixes. The host passes only because of the network’s grace period.',
     )
-  if (attested.boot !== 'hardened') {
-    const unhardened = 'The network file does not list this guest image with hardened_boot'
-    if (attested.boot === 'refused') return fail(`${unhardened}, which the network requires.`)
-    if (refusesUnhardenedBoot(running.release?.publicEnv ?? {}))
-      return fail(`${unhardened}, which release ${running.id} requires.`)
-    warnings.push(`${unhardened}, so its host may be able to run code in it and get the app key.`)
-  }
-  if (running !== facts.served[0])
-    warnings.push(`Release ${running.id} is the previous one, and still in its rollout window.`)
-  const reason = `Fresh evidence from a listed guest image shows a pod of release ${running.id}.`
-  const { mnemonic } = environment
-  return { ...required('Live', 'passed', reason, { details, warnings }), running, mnemonic }
+  if (attested.boot !== 'hardened')
+    warnings.push(`${UNHARDENED}, so its host may be able to run code in it and get the app key.`)
+  return warnings
 }
 
 type KindOf = (kind: string, key: Uint8Array) => string | undefined

@@ -8,7 +8,11 @@ import { fetchPolicy } from '../../kms/peer/policy.ts'
 import { APP_SIGN_FEATURE } from '../../policy/types.ts'
 import { bytesToHex, lowerHex } from '../../sdk/bytes.ts'
 import { operatorRegistryAbi } from '../../sdk/chain/abi/registries.ts'
-import { isOwnRegistry, readAppHistory } from '../../sdk/chain/app-history.ts'
+import {
+  isOwnRegistry,
+  type PublishedRelease,
+  readAppHistory,
+} from '../../sdk/chain/app-history.ts'
 import { contractAt } from '../../sdk/chain/contract.ts'
 import { readOperatorSet } from '../../sdk/chain/operators.ts'
 import {
@@ -17,10 +21,11 @@ import {
   parsePreviousPin,
 } from '../../sdk/chain/previous-release.ts'
 import { type ReleaseContext, readReleaseOf } from '../../sdk/chain/release.ts'
-import type { Release } from '../../sdk/chain/types.ts'
+import type { OperatorSet, Release } from '../../sdk/chain/types.ts'
 import { GENERATIONS_FEATURE } from '../../sdk/crypto/generation.ts'
 import { refusalAsNothing } from '../../sdk/errors.ts'
 import { isSecureUrl } from '../../sdk/loopback.ts'
+import type { Winner } from '../../sdk/protocol/log.ts'
 import { establishedMembers } from '../../sdk/protocol/removals.ts'
 import type { Trust } from '../assessment/release.ts'
 import { type AppRef, readView } from '../chain/status.ts'
@@ -34,35 +39,89 @@ import { createGuestCheck } from './unlisted-guests.ts'
 
 const MAX_DIFFERENCES = 4
 
+type Operator = OperatorSet['operators'][number]
+
 /** @throws EigenxError CHAIN_*, OPERATOR_SET_INVALID, CONTRACT_UNEXPECTED */
 export async function readSet(chain: NetworkChain, nowSeconds: number): Promise<SetFacts> {
   const { reader, config, network } = chain
   const operatorSet = await readOperatorSet(reader, config.contracts)
-  const pinnedKey = network.masterPublicKey ?? config.epoch.masterPublicKey
-  const { avs, allocationManager } = config.contracts
-  const registry = { contract: 'operator registry', address: avs, abi: operatorRegistryAbi }
   const [{ output: winner, failure }, features, policies, registrar] = await Promise.all([
     readActive(chain, domainOf(config), operatorSet),
-    Promise.all(
-      operatorSet.operators.map(async ({ address, socket: url }) =>
-        url === '' ? undefined : readFeatures({ address, url }, false),
-      ),
-    ),
-    Promise.all(
-      operatorSet.operators.map((one) =>
-        one.socket && isSecureUrl(one.socket) ? fetchPolicy(one) : undefined,
-      ),
-    ),
-    // Only our own registry is also the AllocationManager.
-    avs === allocationManager
-      ? contractAt(reader, { ...registry, block: operatorSet.block })('owner', []).catch(
-          refusalAsNothing('CONTRACT_UNEXPECTED'),
-        )
-      : undefined,
+    Promise.all(operatorSet.operators.map(askForFeatures)),
+    Promise.all(operatorSet.operators.map(askForPolicy)),
+    readRegistrar(chain, operatorSet),
   ])
+  const members = describeMembers(operatorSet, winner, features)
+
+  const networkPolicy = publishPolicy(config)
+  const memberPolicies = members.map(({ address }) => policies[indexIn(operatorSet, address)])
+  const differences = members.map(({ address }, index) => {
+    const policy = memberPolicies[index]
+    return { address, lines: policy && describeDifferences(networkPolicy, policy, MAX_DIFFERENCES) }
+  })
+
+  const servesAppSign = members.map((member) => member.servesAppSign)
+  const findUnlistedGuests =
+    winner &&
+    createGuestCheck(
+      networkPolicy,
+      memberPolicies,
+      winner.output.threshold,
+      nowSeconds,
+      servesAppSign,
+    )
+
+  return {
+    members,
+    differences,
+    methods: [networkPolicy, ...memberPolicies].flatMap((policy) => policy?.methods ?? []),
+    findUnlistedGuests,
+    epoch: winner && {
+      number: winner.output.epoch,
+      threshold: winner.output.threshold,
+      masterPublicKey: bytesToHex(winner.output.mpk),
+    },
+    failure,
+    pinnedKey: network.masterPublicKey ?? config.epoch.masterPublicKey,
+    registrar: registrar && lowerHex(registrar),
+    servesUnhardened:
+      !config.attestation.requireHardenedBoot &&
+      findUnhardenedImages(config.attestation).length > 0,
+  }
+}
+
+const askForFeatures = async ({ address, socket: url }: Operator) =>
+  url === '' ? undefined : readFeatures({ address, url }, false)
+
+const askForPolicy = (operator: Operator) =>
+  operator.socket && isSecureUrl(operator.socket) ? fetchPolicy(operator) : undefined
+
+const indexIn = ({ operators }: OperatorSet, address: string): number =>
+  operators.findIndex((operator) => operator.address === address)
+
+/** The owner of the operator registry, if that registry is ours. */
+function readRegistrar({ reader, config }: NetworkChain, { block }: OperatorSet) {
+  const { avs, allocationManager } = config.contracts
+  // Only our own registry is also the AllocationManager.
+  if (avs !== allocationManager) return undefined
+
+  const registry = { contract: 'operator registry', address: avs, abi: operatorRegistryAbi }
+  const call = contractAt(reader, { ...registry, block })
+  return call('owner', []).catch(refusalAsNothing('CONTRACT_UNEXPECTED'))
+}
+
+/**
+ * The members of the active epoch or, without an epoch, the registered operators.
+ * @param features - What each operator announces, in the order of the operator set.
+ */
+function describeMembers(
+  operatorSet: OperatorSet,
+  winner: Winner | undefined,
+  features: readonly (readonly string[] | undefined)[],
+) {
   const established = winner && establishedMembers(winner, operatorSet.block.timestamp)
-  const members = (winner?.output.members ?? operatorSet.operators).map(({ address }) => {
-    const index = operatorSet.operators.findIndex((one) => one.address === address)
+  return (winner?.output.members ?? operatorSet.operators).map(({ address }) => {
+    const index = indexIn(operatorSet, address)
     const announced = features[index] ?? []
     const servesAppSign = announced.includes(APP_SIGN_FEATURE)
     return {
@@ -73,39 +132,6 @@ export async function readSet(chain: NetworkChain, nowSeconds: number): Promise<
       servesAppSign,
     }
   })
-  const shared = publishPolicy(config)
-  const published = members.map(
-    ({ address }) => policies[operatorSet.operators.findIndex((one) => one.address === address)],
-  )
-  const differences = members.map(({ address }, index) => {
-    const policy = published[index]
-    return { address, lines: policy && describeDifferences(shared, policy, MAX_DIFFERENCES) }
-  })
-  return {
-    members,
-    differences,
-    methods: [shared, ...published].flatMap((policy) => policy?.methods ?? []),
-    findUnlistedGuests:
-      winner &&
-      createGuestCheck(
-        shared,
-        published,
-        winner.output.threshold,
-        nowSeconds,
-        members.map(({ servesAppSign }) => servesAppSign),
-      ),
-    epoch: winner && {
-      number: winner.output.epoch,
-      threshold: winner.output.threshold,
-      masterPublicKey: bytesToHex(winner.output.mpk),
-    },
-    failure,
-    pinnedKey,
-    registrar: registrar && lowerHex(registrar),
-    servesUnhardened:
-      !config.attestation.requireHardenedBoot &&
-      findUnhardenedImages(config.attestation).length > 0,
-  }
 }
 
 /** @throws EigenxError CHAIN_*, CONTRACT_UNEXPECTED */
@@ -117,6 +143,7 @@ export async function readApp(
   const { reader, appController, app } = place
   const { releases: state, served } = await readView(place)
   const { latest, current, pending } = state
+
   const context = { reader, contracts: { appController }, app, block: latest, latest }
   const hasAdmins = !isOwnRegistry(appController) && state.status !== 'NONE'
   const [history, previous, window, admins] = await Promise.all([
@@ -125,25 +152,17 @@ export async function readApp(
     pending && readWindow(context, pending),
     hasAdmins ? readUpgraders(place, latest) : undefined,
   ])
-  const isAt = (release: Release | undefined) => (one: { id: bigint; block: { hash: string } }) =>
-    one.id === release?.rmsReleaseId && one.block.hash === release.block.hash
-  const serving = 'release' in served ? [served.release, previous] : []
+  const servedReleases = 'release' in served ? [served.release, previous] : []
+
   // Releases that the contract state names exist, even if the event scan missed them.
-  const named = [...new Set([current, pending, ...serving, window?.release])].filter(
-    (one) => one !== undefined,
-  )
-  const published = [...history.releases]
-  for (const release of named) {
-    const at = published.findIndex(isAt(release))
-    const wasCurrent = release !== pending
-    const entry = { id: release.rmsReleaseId, block: release.block, release, wasCurrent }
-    published[at === -1 ? published.length : at] = { ...published[at], ...entry }
-  }
-  const releases = assessReleases(
-    published.toSorted((a, b) => Number(a.block.number - b.block.number)),
-    given,
-    trust,
-  )
+  const namedByState = [current, pending, ...servedReleases, window?.release]
+  const published = mergeReleases(history.releases, namedByState, pending)
+  const hasMissedEvents = published.length > history.releases.length
+
+  const releases = assessReleases(published, given, trust)
+  const assessmentOf = (release: Release | undefined) =>
+    releases.find((assessed) => isEntryOf(assessed, release))
+
   return {
     block: Number(latest.number),
     owner: state.creator,
@@ -152,13 +171,37 @@ export async function readApp(
     timelock: state.timelock,
     isOwnRegistry: isOwnRegistry(appController),
     releases,
-    completeness: published.length > history.releases.length ? 'gaps' : history.completeness,
-    current: releases.find(isAt(current)),
-    pending: releases.find(isAt(pending)),
-    kept: window && { until: window.until, release: releases.find(isAt(window.release)) },
-    served: serving.flatMap((release) => releases.find(isAt(release)) ?? []),
+    completeness: hasMissedEvents ? 'gaps' : history.completeness,
+    current: assessmentOf(current),
+    pending: assessmentOf(pending),
+    kept: window && { until: window.until, release: assessmentOf(window.release) },
+    served: servedReleases.flatMap((release) => assessmentOf(release) ?? []),
     unavailable: state.unavailable?.shortMessage,
   }
+}
+
+const isEntryOf = (
+  entry: { id: bigint; block: { hash: string } },
+  release: Release | undefined,
+): boolean => entry.id === release?.rmsReleaseId && entry.block.hash === release.block.hash
+
+/** The scanned releases, updated and completed by the named ones, oldest first. */
+function mergeReleases(
+  scanned: readonly PublishedRelease[],
+  named: readonly (Release | undefined)[],
+  pending: Release | undefined,
+): PublishedRelease[] {
+  const merged = [...scanned]
+  for (const release of new Set(named)) {
+    if (release === undefined) continue
+
+    const wasCurrent = release !== pending
+    const entry = { id: release.rmsReleaseId, block: release.block, release, wasCurrent }
+    const index = merged.findIndex((known) => isEntryOf(known, release))
+    if (index === -1) merged.push(entry)
+    else merged[index] = { ...merged[index], ...entry }
+  }
+  return merged.toSorted((a, b) => Number(a.block.number - b.block.number))
 }
 
 /** The release that operators would serve beside `pending`. It may be any that was ever current. */

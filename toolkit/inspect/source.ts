@@ -42,7 +42,14 @@ type Problem = {
   kind: Refusal['kind'] | 'missing'
   reason: string
 }
-type Sources = {
+type CheckedImages = {
+  sources: ImageSource[]
+  refused: Problem[]
+  outages: Sources['outages']
+  /** Images that may have provenance which their registry did not deliver. */
+  unread: ReadonlySet<string>
+}
+export type Sources = {
   row: Row
   sources: ImageSource[]
   unattested: string[]
@@ -70,63 +77,88 @@ export async function sourceRow(
 ): Promise<Sources> {
   const required = options.repositories.length > 0
   const listed = images.slice(0, MAX_IMAGES)
+  const checked = await checkImages(listed, options)
+  const { sources, refused, outages, unread } = checked
+
+  const isReviewable = ({ kind, image }: Problem): boolean =>
+    kind === 'missing' && reviewable.has(image)
+  // An app without any image of the required repository is not that repository's app.
+  const isAcceptable = (problem: Problem): boolean =>
+    isReviewable(problem) && (!required || sources.length > 0)
+  const missing = refused.filter(isAcceptable)
+  const problems = refused.filter((problem) => !isAcceptable(problem))
+
+  // A registry must not get an invalid bundle past the verdict by withholding another one.
+  const hasUnsettledFailure = problems.some(
+    ({ kind, image }) => kind === 'failed' && unread.has(image),
+  )
+  const details = sources.flatMap(describeSource)
+  const conclude = (result: Row['result'], reason: string): Sources => ({
+    row: row('Source', result, reason, { details, required: required || hasUnsettledFailure }),
+    sources,
+    unattested: missing.map(({ image }) => image),
+    outages,
+  })
+
+  // The image of the required repository may be one of those that were not read.
+  const isCertain = (problem: Problem): boolean =>
+    !unread.has(problem.image) && !(unread.size > 0 && isReviewable(problem))
+  // A format that this version cannot verify says nothing against the image, even with --repo.
+  const isFailure = ({ kind }: Problem): boolean =>
+    required ? kind !== 'unsupported' : kind === 'failed'
+  const failures = problems.filter(isCertain).filter(isFailure)
+
+  if (failures.length > 0) return conclude('failed', describe(failures))
+  if (problems.length > 0) return conclude('unknown', describeDoubts(problems, isCertain, checked))
+  if (listed.length < images.length)
+    return conclude('unknown', `Only ${MAX_IMAGES} of ${images.length} images were checked.`)
+  if (!isWhole || listed.length === 0)
+    return conclude('unknown', 'Not every image of the release is known.')
+  return conclude('passed', `${describeBuilt(sources)} ${describeMissing(missing)}`.trim())
+}
+
+async function checkImages(
+  images: readonly string[],
+  options: SourceOptions,
+): Promise<CheckedImages> {
   const find = createFinder(options)
-  const digests = new Set(listed.map(digestOf))
+  const digests = new Set(images.map(digestOf))
   const outages = new Map<string, string>()
-  /** Images that may have provenance which their registry did not deliver. */
   const unread = new Set<string>()
-  const checked = await mapConcurrently(listed, async (image) => {
+
+  const checked = await mapConcurrently(images, async (image) => {
     const found = await find(image)
     // Also beside a valid bundle: the unread one may name another repository or commit.
     if (found.outage !== undefined) outages.set(image, found.outage)
     if (found.outage !== undefined || found.isUnread) unread.add(image)
     return checkImage(image, found, digests, options.repositories)
   })
-  const sources = checked.flatMap((one) => ('kind' in one ? [] : one))
-  const refused = checked.flatMap((one) => ('kind' in one ? one : []))
-  const isReviewable = ({ kind, image }: Problem): boolean =>
-    kind === 'missing' && reviewable.has(image)
-  // An app without any image of the required repository is not that repository's app.
-  const isAcceptable = (one: Problem): boolean =>
-    isReviewable(one) && (!required || sources.length > 0)
-  const missing = refused.filter(isAcceptable)
-  const problems = refused.filter((one) => !isAcceptable(one))
-  const details = sources.flatMap((source): Detail[] =>
-    Object.entries(source).filter(([, value]) => value !== ''),
-  )
-  // A registry must not get an invalid bundle past the verdict by withholding another one.
-  const hasUnsettledFailure = problems.some(
-    ({ kind, image }) => kind === 'failed' && unread.has(image),
-  )
-  const conclude = (result: Row['result'], reason: string) => ({
-    row: row('Source', result, reason, { details, required: required || hasUnsettledFailure }),
-    sources,
-    unattested: missing.map(({ image }) => image),
-    outages,
-  })
-  // The image of the required repository may be one of those that were not read.
-  const certain = problems.filter(
-    (problem) => !unread.has(problem.image) && !(unread.size > 0 && isReviewable(problem)),
-  )
-  // A format that this version cannot verify says nothing against the image, even with --repo.
-  const failures = certain.filter(({ kind }) =>
-    required ? kind !== 'unsupported' : kind === 'failed',
-  )
-  if (failures.length > 0) return conclude('failed', describe(failures))
-  if (problems.length > 0) {
-    const hasOwnReason = ({ kind, image }: Problem): boolean =>
-      kind !== 'missing' || (unread.has(image) && !outages.has(image))
-    const named = problems.filter((problem) => hasOwnReason(problem) || certain.includes(problem))
-    const unavailable = outages.size > 0 ? describeOutages([...outages.values()]) : ''
-    return conclude('unknown', `${unavailable} ${describe(named)}`.trim())
-  }
-  if (listed.length < images.length)
-    return conclude('unknown', `Only ${MAX_IMAGES} of ${images.length} images were checked.`)
-  if (!isWhole || listed.length === 0)
-    return conclude('unknown', 'Not every image of the release is known.')
+
+  const sources = checked.flatMap((outcome) => ('kind' in outcome ? [] : outcome))
+  const refused = checked.flatMap((outcome) => ('kind' in outcome ? outcome : []))
+  return { sources, refused, outages, unread }
+}
+
+const describeSource = (source: ImageSource): Detail[] =>
+  Object.entries(source).filter(([, value]) => value !== '')
+
+/** Names the outages once, and then each problem that they do not explain. */
+function describeDoubts(
+  problems: readonly Problem[],
+  isCertain: (problem: Problem) => boolean,
+  { outages, unread }: CheckedImages,
+): string {
+  const hasOwnReason = ({ kind, image }: Problem): boolean =>
+    kind !== 'missing' || (unread.has(image) && !outages.has(image))
+  const named = problems.filter((problem) => hasOwnReason(problem) || isCertain(problem))
+  const unavailable = outages.size > 0 ? describeOutages([...outages.values()]) : ''
+  return `${unavailable} ${describe(named)}`.trim()
+}
+
+function describeBuilt(sources: readonly ImageSource[]): string {
+  if (sources.length === 0) return ''
   const named = nameSome(sources.map(({ repository }) => repository))
-  const built = `GitHub Actions built ${count(sources.length, 'image')} from ${named}.`
-  return conclude('passed', `${sources.length > 0 ? built : ''} ${describeMissing(missing)}`.trim())
+  return `GitHub Actions built ${count(sources.length, 'image')} from ${named}.`
 }
 
 function nameSome(all: readonly string[]): string {
@@ -178,11 +210,13 @@ async function checkImage(
   }
   const [first] = refusals
   if (first !== undefined) {
-    const { kind } = refusals.find((one) => one.kind === 'failed') ?? first
+    const { kind } = refusals.find((refusal) => refusal.kind === 'failed') ?? first
     const reasons = new Set(refusals.map(({ reason }) => reason))
     return { image, kind, reason: [...reasons].join('; ') }
   }
-  const hasStray = statements.some(({ subjects }) => ![...subjects].some((one) => digests.has(one)))
+  const hasStray = statements.some(
+    ({ subjects }) => ![...subjects].some((subject) => digests.has(subject)),
+  )
   if (hasStray && fault === undefined)
     return { image, kind: 'failed', reason: 'its provenance is for another digest' }
   const reason = outage ?? fault ?? 'no build provenance was found'
@@ -193,7 +227,9 @@ async function checkImage(
 function createFinder({ bundles, sigstoreRoot }: SourceOptions): (image: string) => Promise<Found> {
   let verifier: Promise<VerifyBundle> | undefined
   const verify = async (bundle: unknown): Promise<Build | Refusal> => {
-    verifier ??= import('./sigstore.ts').then((one) => one.createBundleVerifier(sigstoreRoot))
+    verifier ??= import('./sigstore.ts').then((sigstore) =>
+      sigstore.createBundleVerifier(sigstoreRoot),
+    )
     return (await verifier)(bundle)
   }
   const toStatement = (bundle: unknown): Statement[] => {
