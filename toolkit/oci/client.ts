@@ -70,6 +70,8 @@ type Endpoint = Pick<Registry, 'refusal'> & {
   access: { isAnonymous: boolean; hasUsedLogin: boolean; isDenied: boolean }
 }
 type Transfer = Pick<HttpRequest, 'timeoutMs' | 'maxBytes' | 'consume'>
+/** Gets the body of a resource of the repository. */
+type Get = (resource: string, transfer: Transfer) => Promise<Uint8Array>
 
 export function openRegistry(
   { domain, path }: ImageReference,
@@ -78,55 +80,80 @@ export function openRegistry(
   const host = hostOf(domain ?? DOCKER_REGISTRY)
   const repository = host === DOCKER_REGISTRY && !path.includes('/') ? `library/${path}` : path
   const name = [domain, path].filter(Boolean).join('/')
-  const loginFaults = new Set<string>()
+
   const refusal: Registry['refusal'] = (reason, cause) =>
     configInvalid(name, `cannot read the image ${name} from its registry: ${reason}`, {
       hint: cause?.hint === CA_HINT ? CA_HINT : LOGIN_HINT,
       cause,
     })
+  const loginFaults = new Set<string>()
   const access = { isAnonymous, hasUsedLogin: false, isDenied: false }
   const endpoint = { access, host, repository, refusal, loginFaults, peer: `the registry ${host}` }
+  const { get, hasResponded } = openSession(endpoint)
+
+  return {
+    name,
+    refusal,
+    hasResponded,
+    hasUsedLogin: () => access.hasUsedLogin,
+    hasDenied: () => access.isDenied,
+    json: (resource) => readJson(endpoint, get, resource),
+    save: (digest, file) => saveBlob(endpoint, get, digest, file),
+  }
+}
+
+/** Logs in when the registry asks for it, and keeps the authorization for later requests. */
+function openSession(endpoint: Endpoint): { get: Get; hasResponded: () => boolean } {
+  const { host, repository, refusal } = endpoint
   // As with Docker, a registry on this machine needs no TLS.
   const scheme = /^(?:localhost|127\.[0-9.]+)(?::|$)/.test(host) ? 'http' : 'https'
   let authorization: string | undefined
   let hasResponded = false
-  const get = async (resource: string, transfer: Transfer): Promise<Uint8Array> => {
+
+  const get: Get = async (resource, transfer) => {
     const url = `${scheme}://${host}/v2/${repository}/${resource}`
     if (!URL.canParse(url)) throw refusal('its address is invalid')
     let response = await follow(endpoint, new URL(url), authorization, transfer)
     hasResponded = true
+
     // A token can expire between layers. Only a challenge from the registry's origin gets the
     // login.
     if (response.status === 401 && response.origin === new URL(url).origin) {
-      authorization = await authorize(
-        endpoint,
-        String(response.headers?.['www-authenticate'] ?? ''),
-      )
+      const challenge = String(response.headers?.['www-authenticate'] ?? '')
+      authorization = await authorize(endpoint, challenge)
       response = await follow(endpoint, new URL(url), authorization, transfer)
     }
     return bodyOf(endpoint, response)
   }
-  return {
-    name,
-    refusal,
-    hasResponded: () => hasResponded,
-    hasUsedLogin: () => access.hasUsedLogin,
-    hasDenied: () => access.isDenied,
-    json: async (resource) => {
-      const bytes = await get(resource, JSON_LIMITS)
-      const digest = `sha256:${createHash('sha256').update(bytes).digest('hex')}`
-      // The digest in a request for referrers names their subject, not the response.
-      if (/^(?!referrers\/).*sha256:/.test(resource) && !resource.endsWith(digest))
-        throw refusal('what it sends has another digest')
-      return { digest, value: tryJson(bytes) }
-    },
-    save: async (digest, file) => {
-      await get(`blobs/${digest}`, { ...LAYER_LIMITS, consume: (body) => writeFile(file, body) })
-      const hash = createHash('sha256')
-      for await (const chunk of createReadStream(file)) hash.update(chunk)
-      if (`sha256:${hash.digest('hex')}` !== digest) throw refusal('a layer has another digest')
-    },
-  }
+  return { get, hasResponded: () => hasResponded }
+}
+
+async function readJson(
+  { refusal }: Endpoint,
+  get: Get,
+  resource: string,
+): Promise<{ digest: string; value: unknown }> {
+  const bytes = await get(resource, JSON_LIMITS)
+  const digest = `sha256:${createHash('sha256').update(bytes).digest('hex')}`
+
+  // The digest in a request for referrers names their subject, not the response.
+  const isRequestedByDigest = /^(?!referrers\/).*sha256:/.test(resource)
+  if (isRequestedByDigest && !resource.endsWith(digest))
+    throw refusal('what it sends has another digest')
+  return { digest, value: tryJson(bytes) }
+}
+
+async function saveBlob(
+  { refusal }: Endpoint,
+  get: Get,
+  digest: string,
+  file: string,
+): Promise<void> {
+  await get(`blobs/${digest}`, { ...LAYER_LIMITS, consume: (body) => writeFile(file, body) })
+
+  const hash = createHash('sha256')
+  for await (const chunk of createReadStream(file)) hash.update(chunk)
+  if (`sha256:${hash.digest('hex')}` !== digest) throw refusal('a layer has another digest')
 }
 
 async function send(request: HttpRequest): Promise<HttpResponse> {

@@ -13,6 +13,8 @@ const USUAL_FILES = ['/etc/passwd', '/etc/group']
 
 type Scan = (wanted: readonly string[]) => Promise<Layer>
 type Found = { path: string; entry: LayerEntry; scan: Scan }
+/** The layers, the top one first. `load` scans a layer when it is first needed. */
+type Stack = { topDown: readonly Scan[]; load: (scan: Scan) => Promise<Layer> }
 
 export type FileSystem = {
   /** Empty if there is no such file. */
@@ -27,83 +29,99 @@ export type FileSystem = {
 
 /** @param scans - One for each layer, lowest first. */
 export function openFileSystem(scans: readonly Scan[]): FileSystem {
-  const topDown = scans.toReversed()
   const layers = new Map<Scan, Layer>()
   const load = async (scan: Scan): Promise<Layer> => {
     const layer = layers.get(scan) ?? (await scan(USUAL_FILES))
     layers.set(scan, layer)
     return layer
   }
-  /** Follows hard links, whose target is the file as it was in their own layer. */
-  const lookUp = async (path: string, from = 0, links = 0): Promise<Found | undefined> => {
-    if (links > MAX_LINKS) throw new LayerError(`${path} is a link that loops`)
-    for (const scan of topDown.slice(from)) {
-      const layer = await load(scan)
-      const entry = layer.get(path)
-      if (entry?.type === 'link')
-        return lookUp(posix.resolve('/', entry.target), topDown.indexOf(scan), links + 1)
-      if (entry !== undefined) return { path, entry, scan }
-      if (hidesLower(layer, path)) break
-    }
-    return undefined
-  }
-  const resolve = async (path: string): Promise<string> => {
-    const rest = path.split('/')
-    let [resolved, links] = ['/', 0]
-    for (let name = rest.shift(); name !== undefined; name = rest.shift()) {
-      const next = posix.resolve(resolved, name)
-      const entry = (await lookUp(next))?.entry
-      if (entry?.type !== 'symlink') resolved = next
-      else {
-        if (++links > MAX_LINKS) throw new LayerError(`${path} is a link that loops`)
-        if (entry.target.startsWith('/')) resolved = '/'
-        rest.unshift(...entry.target.split('/'))
-      }
-    }
-    return resolved
-  }
+  const stack = { topDown: scans.toReversed(), load }
+
   return {
-    read: async (path) => {
-      const found = await lookUp(await resolve(path))
-      if (found?.entry.type !== 'file') return ''
-      const entry =
-        'content' in found.entry ? found.entry : (await found.scan([found.path])).get(found.path)
-      return (entry?.type === 'file' && entry.content) || ''
-    },
-    listLinks: async () => {
-      const links: Record<string, string> = {}
-      for (const scan of topDown)
-        for (const [path, { type }] of await load(scan)) {
-          if (type !== 'symlink' && type !== 'link') continue
-          const entry = (await lookUp(path))?.entry
-          if (entry?.type === 'symlink') links[path] = entry.target
-        }
-      return links
-    },
-    ownerOf: async (path) => {
-      const resolved = await resolve(path)
-      for (const scan of topDown) {
-        const layer = await load(scan)
-        const entry = layer.get(resolved)
-        if (entry !== undefined && entry.type !== 'directory') break
-        if (entry?.uid !== undefined) return entry.uid
-        if (hidesLower(layer, resolved)) break
-      }
-      return 0
-    },
-    hasFilesIn: async (path) => {
-      const prefix = `${await resolve(path)}/`
-      for (const scan of topDown)
-        for (const name of (await load(scan)).keys())
-          if (
-            name.startsWith(prefix) &&
-            !posix.basename(name).startsWith('.wh.') &&
-            (await lookUp(name))
-          )
-            return true
-      return false
-    },
+    read: (path) => readFile(stack, path),
+    listLinks: () => listLinks(stack),
+    ownerOf: (path) => ownerOf(stack, path),
+    hasFilesIn: (path) => hasFilesIn(stack, path),
   }
+}
+
+async function readFile(stack: Stack, path: string): Promise<string> {
+  const found = await lookUp(stack, await resolveSymlinks(stack, path))
+  if (found?.entry.type !== 'file') return ''
+
+  const entry =
+    'content' in found.entry ? found.entry : (await found.scan([found.path])).get(found.path)
+  return (entry?.type === 'file' && entry.content) || ''
+}
+
+async function listLinks(stack: Stack): Promise<Record<string, string>> {
+  const links: Record<string, string> = {}
+  for (const scan of stack.topDown)
+    for (const [path, { type }] of await stack.load(scan)) {
+      if (type !== 'symlink' && type !== 'link') continue
+      const entry = (await lookUp(stack, path))?.entry
+      if (entry?.type === 'symlink') links[path] = entry.target
+    }
+  return links
+}
+
+async function ownerOf(stack: Stack, path: string): Promise<number> {
+  const resolved = await resolveSymlinks(stack, path)
+  for (const scan of stack.topDown) {
+    const layer = await stack.load(scan)
+    const entry = layer.get(resolved)
+    if (entry !== undefined && entry.type !== 'directory') break
+    if (entry?.uid !== undefined) return entry.uid
+    if (hidesLower(layer, resolved)) break
+  }
+  return 0
+}
+
+async function hasFilesIn(stack: Stack, path: string): Promise<boolean> {
+  const prefix = `${await resolveSymlinks(stack, path)}/`
+  for (const scan of stack.topDown) {
+    const layer = await stack.load(scan)
+    for (const name of layer.keys()) {
+      if (!name.startsWith(prefix)) continue
+      const isWhiteout = posix.basename(name).startsWith('.wh.')
+      if (!isWhiteout && (await lookUp(stack, name))) return true
+    }
+  }
+  return false
+}
+
+/** Follows hard links, whose target is the file as it was in their own layer. */
+async function lookUp(stack: Stack, path: string, from = 0, links = 0): Promise<Found | undefined> {
+  if (links > MAX_LINKS) throw new LayerError(`${path} is a link that loops`)
+
+  const { topDown, load } = stack
+  for (const scan of topDown.slice(from)) {
+    const layer = await load(scan)
+    const entry = layer.get(path)
+    if (entry?.type === 'link')
+      return lookUp(stack, posix.resolve('/', entry.target), topDown.indexOf(scan), links + 1)
+    if (entry !== undefined) return { path, entry, scan }
+    if (hidesLower(layer, path)) break
+  }
+  return undefined
+}
+
+async function resolveSymlinks(stack: Stack, path: string): Promise<string> {
+  const rest = path.split('/')
+  let resolved = '/'
+  let links = 0
+
+  for (let name = rest.shift(); name !== undefined; name = rest.shift()) {
+    const next = posix.resolve(resolved, name)
+    const entry = (await lookUp(stack, next))?.entry
+    if (entry?.type !== 'symlink') resolved = next
+    else {
+      if (++links > MAX_LINKS) throw new LayerError(`${path} is a link that loops`)
+      if (entry.target.startsWith('/')) resolved = '/'
+      rest.unshift(...entry.target.split('/'))
+    }
+  }
+  return resolved
 }
 
 /** Whether the layer removes the path or a directory above it, or makes one opaque. */
