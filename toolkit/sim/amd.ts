@@ -24,7 +24,13 @@ import type { SnpTrustAnchors } from '../../certs/amd/anchors.ts'
 import { SIGNATURE_HALF, SIGNED_SIZE } from '../../certs/amd/report.ts'
 import { bytesToHex, toBase64Url } from '../../sdk/bytes.ts'
 import authorityKey from './amd-authority.json' with { type: 'json' }
-import { makeCertificate, type Processor, signRaw, YEAR_SECONDS } from './certificates.ts'
+import {
+  type Launch,
+  makeCertificate,
+  type Processor,
+  signRaw,
+  YEAR_SECONDS,
+} from './certificates.ts'
 // A healthy guest on a patched host, with the members of the `sev` crate in their order.
 import healthy from './snp-report.json' with { type: 'json' }
 
@@ -95,6 +101,15 @@ export type Amd = Processor & {
   vceks: ReadonlyMap<string, Uint8Array>
 }
 
+type Chip = {
+  processor: AmdHost['processor']
+  tcb: typeof healthy.reported_tcb
+  kind: 'VCEK' | 'VLEK'
+  /** Only with a VLEK. */
+  cspId: string | undefined
+  keys: CryptoKeyPair
+}
+
 /**
  * @param now - Unix seconds; certificates begin a day earlier.
  * @param cspId - Of a cloud that signs with a VLEK and masks the chip ID, as AWS does.
@@ -106,10 +121,35 @@ export async function createAmd(
   { processor, minimumTcb }: AmdHost = { processor: 'Milan' },
 ): Promise<Amd> {
   const tcb = { ...healthy.reported_tcb, ...minimumTcb }
-  // AMD 57230: the levels that the extensions 3.1 to 3.8 of OID 1.3.6.1.4.1.3704.1 name.
-  const certified = [tcb.bootloader, tcb.tee, tcb.snp, 0, 0, 0, 0, tcb.microcode]
   const kind = cspId === undefined ? 'VCEK' : 'VLEK'
-  const [authority, chip] = await Promise.all([readAuthority(), deriveChipKey()])
+  const [authority, keys] = await Promise.all([readAuthority(), deriveChipKey()])
+  const chip: Chip = { processor, tcb, kind, cspId, keys }
+  const { ark, ask, asvk, leaf } = await issueCertificates(authority, chip, now)
+
+  const attest: Amd['attest'] = (launch, reportData) => {
+    const report = makeReport(chip, launch, reportData)
+    const toEvidence = (signature: ReportSignature) =>
+      JSON.stringify({
+        attestation_report: { ...report, signature },
+        cert_chain: source === 'kds' ? null : [{ cert_type: kind, data: [...leaf] }],
+      })
+
+    // The agent returns the report's fields as JSON, but the firmware signs their binary
+    // encoding.
+    const unsigned = toEvidence({ r: repeat(0, SIGNATURE_HALF), s: repeat(0, SIGNATURE_HALF) })
+    const encoded = parseAaSnpEvidence(unsigned).report
+    return toEvidence(signReport(encoded, KeyObject.from(keys.privateKey)))
+  }
+
+  return {
+    vceks: new Map(kind === 'VCEK' ? [[kdsPathOf(chip), leaf]] : []),
+    anchors: new Map([[processor, [{ ark, ask, asvk }]]]),
+    attest,
+  }
+}
+
+async function issueCertificates(authority: CryptoKeyPair, chip: Chip, now: number) {
+  const { processor, kind } = chip
   const certify = (
     subject: string,
     issuer: string,
@@ -133,58 +173,56 @@ export async function createAmd(
       new BasicConstraintsExtension(true, pathLength, true),
       new KeyUsagesExtension(KeyUsageFlags.keyCertSign, true),
     ])
+
+  const leafIssuer = kind === 'VCEK' ? `SEV-${processor}` : `SEV-VLEK-${processor}`
   const [ark, ask, asvk, leaf] = await Promise.all([
     certifyAuthority(`ARK-${processor}`, '010000'),
     certifyAuthority(`SEV-${processor}`, '010001', 0),
     certifyAuthority(`SEV-VLEK-${processor}`, '010101', 0),
     // AMD's leaves have the serial 0, which the generator does not write.
-    certify(
-      `SEV-${kind}`,
-      kind === 'VCEK' ? `SEV-${processor}` : `SEV-VLEK-${processor}`,
-      '01',
-      chip.publicKey,
-      [
-        amdExtension('1', new Integer({ value: 0 }).toBER()),
-        amdExtension('2', new IA5String({ value: MODELS[processor].name }).toBER()),
-        ...certified.map((value, i) => amdExtension(`3.${i + 1}`, new Integer({ value }).toBER())),
-        cspId === undefined
-          ? amdExtension('4', Uint8Array.from(healthy.chip_id))
-          : amdExtension('5', new IA5String({ value: cspId }).toBER()),
-      ],
-    ),
+    certify(`SEV-${kind}`, leafIssuer, '01', chip.keys.publicKey, leafExtensions(chip)),
   ])
+  return { ark, ask, asvk, leaf }
+}
+
+function leafExtensions({ processor, tcb, cspId }: Chip): Extension[] {
+  // AMD 57230: the levels that the extensions 3.1 to 3.8 of OID 1.3.6.1.4.1.3704.1 name.
+  const certified = [tcb.bootloader, tcb.tee, tcb.snp, 0, 0, 0, 0, tcb.microcode]
+  return [
+    amdExtension('1', new Integer({ value: 0 }).toBER()),
+    amdExtension('2', new IA5String({ value: MODELS[processor].name }).toBER()),
+    ...certified.map((value, i) => amdExtension(`3.${i + 1}`, new Integer({ value }).toBER())),
+    cspId === undefined
+      ? amdExtension('4', Uint8Array.from(healthy.chip_id))
+      : amdExtension('5', new IA5String({ value: cspId }).toBER()),
+  ]
+}
+
+function kdsPathOf({ processor, tcb }: Chip): string {
   const hwid = bytesToHex(Uint8Array.from(healthy.chip_id))
   const levels = `blSPL=${tcb.bootloader}&teeSPL=${tcb.tee}&snpSPL=${tcb.snp}&ucodeSPL=${tcb.microcode}`
+  return `/vcek/v1/${processor}/${hwid}?${levels}`
+}
+
+/** The fields of an attestation report, before it is signed. */
+function makeReport(
+  { processor, tcb, kind }: Chip,
+  { digest, debug, measurement, idKeyDigest }: Launch,
+  reportData: Uint8Array,
+) {
   return {
-    vceks: new Map(kind === 'VCEK' ? [[`/vcek/v1/${processor}/${hwid}?${levels}`, leaf]] : []),
-    anchors: new Map([[processor, [{ ark, ask, asvk }]]]),
-    attest: ({ digest, debug, measurement, idKeyDigest }, reportData) => {
-      const report = {
-        ...healthy,
-        cpuid_mod_id: MODELS[processor].id,
-        current_tcb: tcb,
-        reported_tcb: tcb,
-        committed_tcb: tcb,
-        launch_tcb: tcb,
-        ...(kind === 'VLEK' && { key_info: SIGNED_BY_VLEK, chip_id: repeat(0, 64) }),
-        policy: debug ? healthy.policy | DEBUG : healthy.policy,
-        ...(measurement && { measurement: [...measurement] }),
-        ...(idKeyDigest && { id_key_digest: [...idKeyDigest] }),
-        report_data: [...reportData],
-        host_data: [...fitDigest(digest, 32)],
-      }
-      const toEvidence = (signature: ReportSignature) =>
-        JSON.stringify({
-          attestation_report: { ...report, signature },
-          cert_chain: source === 'kds' ? null : [{ cert_type: kind, data: [...leaf] }],
-        })
-      // The agent returns the report's fields as JSON, but the firmware signs their binary
-      // encoding.
-      const unsigned = toEvidence({ r: repeat(0, SIGNATURE_HALF), s: repeat(0, SIGNATURE_HALF) })
-      return toEvidence(
-        signReport(parseAaSnpEvidence(unsigned).report, KeyObject.from(chip.privateKey)),
-      )
-    },
+    ...healthy,
+    cpuid_mod_id: MODELS[processor].id,
+    current_tcb: tcb,
+    reported_tcb: tcb,
+    committed_tcb: tcb,
+    launch_tcb: tcb,
+    ...(kind === 'VLEK' && { key_info: SIGNED_BY_VLEK, chip_id: repeat(0, 64) }),
+    policy: debug ? healthy.policy | DEBUG : healthy.policy,
+    ...(measurement && { measurement: [...measurement] }),
+    ...(idKeyDigest && { id_key_digest: [...idKeyDigest] }),
+    report_data: [...reportData],
+    host_data: [...fitDigest(digest, 32)],
   }
 }
 

@@ -72,6 +72,8 @@ export async function createGoogle(now: number, modulusLength = 2048): Promise<G
     makeAuthority(),
     makeKeys('P-256'),
   ])
+
+  // Without changes, this makes the self-signed root.
   const certify: Certify = (changes) =>
     makeCertificate({
       serialNumber: '01',
@@ -85,6 +87,7 @@ export async function createGoogle(now: number, modulusLength = 2048): Promise<G
       extensions: asAuthority(),
       ...changes,
     })
+
   const certifyIntermediate: Certify = (changes) =>
     certify({ subject: INTERMEDIATE, publicKey: issuing.publicKey, ...changes })
   const certifyKey: Certify = (changes) =>
@@ -96,11 +99,19 @@ export async function createGoogle(now: number, modulusLength = 2048): Promise<G
       extensions: keyExtensions(),
       ...changes,
     })
+
   const [anchor, intermediate, certificate] = await Promise.all([
     certify(),
     certifyIntermediate(),
     certifyKey(),
   ])
+
+  const makeQuote: Google['quote'] = (pcrs, nonce, selection = [...pcrs.keys()]) => {
+    const quote = encodeQuote({ nonce, selection }, pcrs)
+    const signature = signRaw('sha256', quote, KeyObject.from(attestation.privateKey))
+    return { quote, signature, pcrs, certificate, intermediate }
+  }
+
   return {
     anchors: { roots: [anchor] },
     chainPem: [intermediate, anchor].map(encodeCertificatePem).join(''),
@@ -108,11 +119,7 @@ export async function createGoogle(now: number, modulusLength = 2048): Promise<G
     intermediate,
     certifyIntermediate,
     certifyKey,
-    quote: (pcrs, nonce, selection = [...pcrs.keys()]) => {
-      const quote = encodeQuote({ nonce, selection }, pcrs)
-      const signature = signRaw('sha256', quote, KeyObject.from(attestation.privateKey))
-      return { quote, signature, pcrs, certificate, intermediate }
-    },
+    quote: makeQuote,
   }
 }
 

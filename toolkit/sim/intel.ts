@@ -78,56 +78,72 @@ export async function createIntel(now: number): Promise<SimulatedIntel> {
     makeParty('Intel SGX TCB Signing'),
     makeParty('attestation key of the quoting enclave'),
   ])
-  const certify = async (subject: Party, issuer: Party, pathLength?: number) =>
-    makeCertificate({
-      subject: intelName(subject.name),
-      issuer: intelName(issuer.name),
-      notBefore: now - DAY_SECONDS,
-      notAfter: now + 7 * YEAR_SECONDS,
-      publicKey: subject.keys.publicKey,
-      signingKey: issuer.keys.privateKey,
-      signingAlgorithm: ECDSA,
-      extensions: [
-        ...(await intelExtensions(subject.keys.publicKey, pathLength)),
-        ...(subject === pck ? [pckExtension(SIM_PCK)] : []),
-      ],
-    })
+
   const [rootCertificate, platformCertificate, pckCertificate, signerCertificate] =
     await Promise.all([
-      certify(root, root, 1),
-      certify(platformCa, root, 0),
-      certify(pck, platformCa),
-      certify(tcbSigner, root),
+      certify(root, root, now, { pathLength: 1 }),
+      certify(platformCa, root, now, { pathLength: 0 }),
+      certify(pck, platformCa, now, { platform: SIM_PCK }),
+      certify(tcbSigner, root, now),
     ])
-  const period = {
-    issueDate: isoDate(now - DAY_SECONDS),
-    nextUpdate: isoDate(now + 29 * DAY_SECONDS),
+
+  const signerChain: SignedText['issuerChain'] = [signerCertificate, rootCertificate]
+  const collateral: TdxCollateral = {
+    tcbInfo: signDocument(documents.tcbInfo, tcbSigner, signerChain, now),
+    qeIdentity: signDocument(documents.qeIdentity, tcbSigner, signerChain, now),
+    rootCrl: await makeCrl(root, now),
+    pckCrl: await makeCrl(platformCa, now),
+    pckCrlIssuerChain: [platformCertificate, rootCertificate],
   }
-  const signDocument = (document: object): SignedText => {
-    const text = JSON.stringify({ ...document, ...period })
-    return {
-      text,
-      signature: signRaw('sha256', utf8ToBytes(text), KeyObject.from(tcbSigner.keys.privateKey)),
-      issuerChain: [signerCertificate, rootCertificate],
-    }
-  }
+
   const pem = [pckCertificate, platformCertificate, rootCertificate]
     .map(encodeCertificatePem)
     .join('')
   return {
     anchors: { roots: [rootCertificate] },
-    collateral: {
-      tcbInfo: signDocument(documents.tcbInfo),
-      qeIdentity: signDocument(documents.qeIdentity),
-      rootCrl: await makeCrl(root, now),
-      pckCrl: await makeCrl(platformCa, now),
-      pckCrlIssuerChain: [platformCertificate, rootCertificate],
-    },
+    collateral,
     attest: (launch, reportData) => {
       const quote = makeQuote(launch, reportData, attestation.keys, pck.keys.privateKey, pem)
       return JSON.stringify({ cc_eventlog: toBase64(SIM_BOOT_LOG), quote: toBase64(quote) })
     },
   }
+}
+
+/** A CA has a `pathLength`, and a PCK certificate describes a `platform`. */
+async function certify(
+  subject: Party,
+  issuer: Party,
+  now: number,
+  { pathLength, platform }: { pathLength?: number; platform?: PckExtension } = {},
+): Promise<Uint8Array> {
+  const extensions = await intelExtensions(subject.keys.publicKey, pathLength)
+  if (platform !== undefined) extensions.push(pckExtension(platform))
+
+  return makeCertificate({
+    subject: intelName(subject.name),
+    issuer: intelName(issuer.name),
+    notBefore: now - DAY_SECONDS,
+    notAfter: now + 7 * YEAR_SECONDS,
+    publicKey: subject.keys.publicKey,
+    signingKey: issuer.keys.privateKey,
+    signingAlgorithm: ECDSA,
+    extensions,
+  })
+}
+
+function signDocument(
+  document: object,
+  signer: Party,
+  issuerChain: SignedText['issuerChain'],
+  now: number,
+): SignedText {
+  const period = {
+    issueDate: isoDate(now - DAY_SECONDS),
+    nextUpdate: isoDate(now + 29 * DAY_SECONDS),
+  }
+  const text = JSON.stringify({ ...document, ...period })
+  const signature = signRaw('sha256', utf8ToBytes(text), KeyObject.from(signer.keys.privateKey))
+  return { text, signature, issuerChain }
 }
 
 type Party = { name: string; keys: CryptoKeyPair }
@@ -188,13 +204,43 @@ async function makeCrl({ name, keys }: Party, now: number): Promise<Uint8Array> 
  * specifications.
  */
 function makeQuote(
-  { digest, debug, measurement = SIM_MRTD }: Launch,
+  launch: Launch,
   reportData: Uint8Array,
   attestation: CryptoKeyPair,
   pck: CryptoKey,
   pem: string,
 ): Uint8Array {
-  const report = concatBytes(
+  const report = encodeTdReport(launch, reportData)
+  const signed = concatBytes(
+    uintLE(5, 2), // version
+    uintLE(2, 2), // ECDSA P-256
+    uintLE(0x81, 4), // TDX
+    new Uint8Array(4),
+    hexToBytes(INTEL_QE_VENDOR),
+    new Uint8Array(20), // user data
+    uintLE(3, 2), // TD 1.5
+    uintLE(report.length, 4),
+    report,
+  )
+
+  const attestationKey = pointOf(attestation.publicKey)
+  const certificationData = certifyAttestationKey(attestationKey, pck, pem)
+
+  const signatureData = concatBytes(
+    signRaw('sha256', signed, KeyObject.from(attestation.privateKey)),
+    attestationKey,
+    uintLE(6, 2), // QE report with certification data
+    uintLE(certificationData.length, 4),
+    certificationData,
+  )
+  return concatBytes(signed, uintLE(signatureData.length, 4), signatureData)
+}
+
+function encodeTdReport(
+  { digest, debug, measurement = SIM_MRTD }: Launch,
+  reportData: Uint8Array,
+): Uint8Array {
+  return concatBytes(
     SIM_TEE_TCB_SVN,
     new Uint8Array(48).fill(0x5e), // MRSEAM
     new Uint8Array(48 + 8), // MRSIGNERSEAM, SEAMATTRIBUTES
@@ -208,18 +254,14 @@ function makeQuote(
     SIM_TEE_TCB_SVN,
     new Uint8Array(48), // MRSERVICETD
   )
-  const signed = concatBytes(
-    uintLE(5, 2), // version
-    uintLE(2, 2), // ECDSA P-256
-    uintLE(0x81, 4), // TDX
-    new Uint8Array(4),
-    hexToBytes(INTEL_QE_VENDOR),
-    new Uint8Array(20), // user data
-    uintLE(3, 2), // TD 1.5
-    uintLE(report.length, 4),
-    report,
-  )
-  const attestationKey = pointOf(attestation.publicKey)
+}
+
+/** The quoting enclave's report, which names the key, with the PCK's signature and certificates. */
+function certifyAttestationKey(
+  attestationKey: Uint8Array,
+  pck: CryptoKey,
+  pem: string,
+): Uint8Array {
   const authData = Uint8Array.from({ length: 32 }, (_, index) => index)
   const qeReport = concatBytes(
     new Uint8Array(48), // CPUSVN, MISCSELECT
@@ -234,7 +276,8 @@ function makeQuote(
     createHash('sha256').update(attestationKey).update(authData).digest(),
     new Uint8Array(32),
   )
-  const certificationData = concatBytes(
+
+  return concatBytes(
     qeReport,
     signRaw('sha256', qeReport, KeyObject.from(pck)),
     uintLE(authData.length, 2),
@@ -243,14 +286,6 @@ function makeQuote(
     uintLE(pem.length + 1, 4),
     utf8ToBytes(`${pem}\0`),
   )
-  const signatureData = concatBytes(
-    signRaw('sha256', signed, KeyObject.from(attestation.privateKey)),
-    attestationKey,
-    uintLE(6, 2), // QE report with certification data
-    uintLE(certificationData.length, 4),
-    certificationData,
-  )
-  return concatBytes(signed, uintLE(signatureData.length, 4), signatureData)
 }
 
 /** x || y. */

@@ -62,31 +62,21 @@ const DATA = 'what one reader may know'
 
 /** Starts a manager in the pod with this socket, with a gateway and an authorized reader. */
 export async function startReader(platform: Platform, socketPath: string) {
-  const { chainId, gateway, publicKey, output } = platform
+  const { publicKey, output } = platform
+
+  // The manager reaches the operators through this exchange, so that `read` can make one of them lie.
   let forged: ReturnType<typeof forgeResponse> | undefined
   const exchange: HttpExchange = async (request) => {
     const response = await requestBytes(request)
     return request.url === forged?.url ? { ...response, body: forged.body } : response
   }
   const [manager, key] = await Promise.all([
-    startManager({
-      tenants: [platform],
-      port: 0,
-      helper: createHelperTransport(socketPath),
-      exchange,
-      // A manager follows the tenant's EpochLog, even if the pod has no RPC provider.
-      viewer: (config, options) =>
-        createQuorumViewer(
-          { ...config, chain: { chainId, rpcUrls: [platform.rpcUrl], quorum: 1 } },
-          options,
-        ),
-      log: () => undefined,
-    }),
+    startTenantManager(platform, socketPath, exchange),
     createDelegationKey({ sealed: true }),
   ])
   const managerUrl = `http://127.0.0.1:${manager.port}`
-  const url = `${managerUrl}/v0/delegate?chain_id=${chainId}`
   const stored = encryptForKey({ publicKey, data: DATA })
+
   /** @param byzantine - An operator whose response is replaced by one from a wrong share. */
   const read = async (byzantine?: Operator) => {
     const message = {
@@ -94,25 +84,55 @@ export async function startReader(platform: Platform, socketPath: string) {
       targetPubKey: key.encryptionPubKey,
     }
     forged = byzantine && forgeResponse(byzantine, message)
-    const authorization = await gateway.signTypedData({
-      domain: delegateDomain(chainId),
-      types: DELEGATE_TYPES,
-      primaryType: 'DelegateAuthorization',
-      message,
-    })
-    const response = await fetch(`${url}&salt=${randomSalt()}`, {
-      method: 'POST',
-      headers: { 'content-type': 'application/json', authorization: `Bearer ${authorization}` },
-      body: JSON.stringify(message),
-    })
-    const { encryptedSharedSecret, error }: { encryptedSharedSecret?: Hex; error?: string } =
-      await response.json()
-    if (encryptedSharedSecret === undefined) throw new Error(`the manager refused: ${error}`)
+    const encryptedSharedSecret = await requestDelegation(platform, managerUrl, message)
+
     const loadOutput = async () => output
     const opened = await decryptDelegated({ ...stored, ...key, encryptedSharedSecret, loadOutput })
     return { isRight: new TextDecoder().decode(opened.data) === DATA, liars: opened.liars }
   }
   return { platform, managerUrl, read, stop: manager.stop }
+}
+
+function startTenantManager(platform: Platform, socketPath: string, exchange: HttpExchange) {
+  const { chainId } = platform
+  return startManager({
+    tenants: [platform],
+    port: 0,
+    helper: createHelperTransport(socketPath),
+    exchange,
+    // A manager follows the tenant's EpochLog, even if the pod has no RPC provider.
+    viewer: (config, options) =>
+      createQuorumViewer(
+        { ...config, chain: { chainId, rpcUrls: [platform.rpcUrl], quorum: 1 } },
+        options,
+      ),
+    log: () => undefined,
+  })
+}
+
+/** As the gateway: authorizes the reader, and gets the encrypted shared secret from the manager. */
+async function requestDelegation(
+  { chainId, gateway }: Platform,
+  managerUrl: string,
+  message: Omit<SignedDelegation, 'authorization'>,
+): Promise<Hex> {
+  const authorization = await gateway.signTypedData({
+    domain: delegateDomain(chainId),
+    types: DELEGATE_TYPES,
+    primaryType: 'DelegateAuthorization',
+    message,
+  })
+
+  const url = `${managerUrl}/v0/delegate?chain_id=${chainId}`
+  const response = await fetch(`${url}&salt=${randomSalt()}`, {
+    method: 'POST',
+    headers: { 'content-type': 'application/json', authorization: `Bearer ${authorization}` },
+    body: JSON.stringify(message),
+  })
+  const { encryptedSharedSecret, error }: { encryptedSharedSecret?: Hex; error?: string } =
+    await response.json()
+  if (encryptedSharedSecret === undefined) throw new Error(`the manager refused: ${error}`)
+  return encryptedSharedSecret
 }
 
 export type Reader = Awaited<ReturnType<typeof startReader>>
