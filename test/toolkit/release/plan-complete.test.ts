@@ -116,8 +116,8 @@ test.each([
   [
     'eigenx.toml',
     '[chain]',
-    '$&\nrpc_urls = ["http://127.0.0.1/horse"]',
-    'eigenx.toml: chain.rpc_urls (none) -> http://127.0.0.1/horse',
+    '$&\nrpc_urls = ["http://127.0.0.1:8545"]',
+    'eigenx.toml: chain.rpc_urls (none) -> http://127.0.0.1:8545',
   ],
   [
     'eigenx.toml',
@@ -132,6 +132,28 @@ test.each([
   expect(
     describeDifferences(listDifferences(initdata, { ...initdata, data }, []), showUnflagged),
   ).toEqual([line])
+})
+
+test.each([
+  ['rpc_urls', ['https://a.example', 'https://b.example/ogrpc?network=1&dkey=horse']],
+  ['rpc_urls', ['https://b.example/horse#ca=00']],
+  ['rpc_url', 'https://horse@b.example'],
+  ['rpc_url', 'b.example/horse'],
+])('only a terminal gets %s = %j, which may hold an API key', (key, urls) => {
+  const path = ['config', 'chain', key]
+  const differences = [{ path, old: urls, next: 'https://c.example#ca=00' }]
+  expect(describeDifferences(differences, showUnflagged)).toEqual([
+    `eigenx.toml: chain.${key} [looks like a credential] -> https://c.example#ca=00`,
+  ])
+  expect(describeDifferences(differences, (value) => value).join()).toContain('horse')
+})
+
+test('two values with the same abbreviation are printed whole', () => {
+  const [old, next] = ['8', 'a'].map((start) => start.padEnd(192, '0'))
+  const path = ['config', 'operators', 'master_public_key']
+  expect(describeDifferences([{ path, old, next }], showUnflagged)).toEqual([
+    `eigenx.toml: operators.master_public_key "${old}" -> "${next}"`,
+  ])
 })
 
 const withProbe = (...command: string[]) => {

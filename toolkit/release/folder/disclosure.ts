@@ -15,6 +15,10 @@ import type { ReleaseFolder } from './folder.ts'
 export const isDisclosed = (release: ReleaseContent | undefined): boolean =>
   release?.publicEnv[DISCLOSURE] !== undefined
 
+/** A provider's API key can have any form, so the URL's parts decide. A fragment only pins CAs. */
+export const mayHoldApiKey = (rpcUrl: string): boolean =>
+  !URL.canParse(rpcUrl) || !arePublic([rpcUrl.replace(/#.*/, '')])
+
 /** @throws UsageError if the initdata may hold an API key */
 export function withDisclosure(
   content: ReleaseContent,
@@ -26,8 +30,7 @@ export function withDisclosure(
   }: Pick<ReleaseFolder, 'initdata' | 'config' | 'podYaml'> &
     Partial<Pick<ReleaseFolder, 'workload'>>,
 ): ReleaseContent {
-  // A fragment only pins CAs.
-  if (!arePublic((config.chain?.rpcUrls ?? []).map((url) => url.replace(/#.*/, ''))))
+  if (config.chain?.rpcUrls?.some(mayHoldApiKey))
     throw new UsageError(
       'disclosure would publish chain.rpc_urls of eigenx.toml, whose path, query or credentials may hold an API key: use operators.bootstrap_urls instead',
     )

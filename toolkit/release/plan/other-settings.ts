@@ -7,6 +7,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { planCapabilities } from '../../../policy/prepare/capabilities.ts'
 import type { SettingPath, ShowValue } from '../../chain/changes.ts'
 import { holdsCredential } from '../../secrets/detector.ts'
+import { mayHoldApiKey } from '../folder/disclosure.ts'
 import type { Difference } from './pod-settings.ts'
 
 /** By a setting's path in its mount, its container or the pod; or by the first step of that path. */
@@ -166,6 +167,8 @@ function describe({ path, old, next }: Difference, show: ShowValue): string {
   const [from, to] = [old, next].map((value) => showSetting(path, value, show))
   if (from === undefined || to === undefined) return `${labelOf(path)} changes`
   const isWhole = from === format(path, old) && to === format(path, next)
+  const looksUnchanged = isWhole && from === to && old !== undefined && next !== undefined
+  if (looksUnchanged) return `${labelOf(path)} ${JSON.stringify(old)} -> ${JSON.stringify(next)}`
   return `${labelOf(path)} ${(isWhole && describeItems({ path, old, next })) || `${from} -> ${to}`}`
 }
 
@@ -203,7 +206,8 @@ function showSetting(path: SettingPath, value: unknown, show: ShowValue): string
   const name = path[0] === 'config' ? (path.at(-1) ?? '') : ''
   const items = [value].flat().map(textOf)
   const isFlagged = [...items, items.join(' ')].some((text) => holdsCredential(name, text))
-  return show(format(path, value), isFlagged)
+  const isPrivateRpcUrl = /^rpc_urls?$/.test(name) && items.some(mayHoldApiKey)
+  return show(format(path, value), isFlagged || isPrivateRpcUrl)
 }
 
 const textOf = (item: unknown): string => (typeof item === 'string' ? item : JSON.stringify(item))
