@@ -195,7 +195,7 @@ function describe(problems: readonly Problem[]): string {
 
 async function checkImage(
   image: string,
-  { statements, fault, outage }: Found,
+  { statements, fault, outage, isUnread }: Found,
   digests: ReadonlySet<string>,
   repositories: readonly string[],
 ): Promise<ImageSource | Problem> {
@@ -217,7 +217,8 @@ async function checkImage(
   const hasStray = statements.some(
     ({ subjects }) => ![...subjects].some((subject) => digests.has(subject)),
   )
-  if (hasStray && fault === undefined)
+  // An accepted digest passes a missing bundle, so an unread one must not excuse the stray one.
+  if (hasStray && (fault === undefined || isUnread))
     return { image, kind: 'failed', reason: 'its provenance is for another digest' }
   const reason = outage ?? fault ?? 'no build provenance was found'
   return { image, kind: 'missing', reason }

@@ -118,6 +118,9 @@ describe.each([
     expect(await run(offered, DISHONEST)).toMatchObject({ title: 'Verification failed' })
     attachUnread(FORGED)
     expect(await run(offered, DISHONEST)).toMatchObject(unknown(500))
+    resources.set(`manifests/${digestOf(7)}`, 421)
+    const unsettled = { exitCode: 1, source: { result: 'unknown' } }
+    expect(await run(offered, DISHONEST)).toMatchObject(unsettled)
   })
 
   test('a valid bundle after an unread one gives no new hash', async () => {
