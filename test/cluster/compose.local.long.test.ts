@@ -128,10 +128,14 @@ describe.runIf(runsEngines)('a Compose app beside the simulator', { timeout: TIM
 
   test('each service gets its own deployed values, and the user’s override wins', async () => {
     write('.env', 'MNEMONIC=\nDB_PASSWORD=not-deployed\nOTHER=not-deployed\n')
-    write('compose.override.yaml', 'services: { app: { environment: [OTHER=local-$OTHER] } }')
+    write(
+      'compose.override.yaml',
+      'services: { app: { environment: [OTHER=local-$OTHER, FIRST=$DATABASE_URL$POSTGRES_PASSWORD] } }',
+    )
     expect(await checkServices(UP)).toMatchObject({
       DB_PASSWORD: 'only-for-the-app',
       OTHER: 'local-only-for-the-app',
+      FIRST: expect.stringContaining(PASSWORD),
     })
   })
 })

@@ -77,14 +77,12 @@ export async function runWithPod(
   // Otherwise the shell of `sim -- bash` would pass on the secrets of an earlier pod.
   const earlier = pod ? listInherited(pod, inherited()) : []
   const removed = Object.fromEntries(earlier.map((name) => [name, undefined]))
-  const composeStatus = container === '' ? await runCompose(io, state, command, removed) : undefined
+  const variables = await readEnvironment(state, 'environment', container)
+  const composeStatus =
+    container === '' ? await runCompose(io, state, command, variables, removed) : undefined
   if (composeStatus !== undefined) return composeStatus
 
-  return runCommand(command, {
-    ...removed,
-    ...markPrompt(command),
-    ...(await readEnvironment(state, 'environment', container)),
-  })
+  return runCommand(command, { ...removed, ...markPrompt(command), ...variables })
 }
 
 /** After a command has replaced the pod. That command has succeeded, even if a variable cannot be read. */

@@ -25,8 +25,9 @@ export type ComposeApp = {
 
 /** In Compose's order of preference. */
 const DEFAULT_FILES = ['compose.yaml', 'compose.yml', 'docker-compose.yml', 'docker-compose.yaml']
-const LIMITED =
-  'Compose gets only the variables of the pod’s first container, and no socket. To give each service its own secrets,'
+export const NO_OVERRIDE =
+  'Compose gets only the variables of the pod’s first container, and no socket'
+const LIMITED = `${NO_OVERRIDE}. To give each service its own secrets,`
 
 /** @returns `undefined`, after a note, if the command runs no converted file. @throws UsageError */
 export async function findComposeApp(
