@@ -286,11 +286,15 @@ it.each([
   expect((await app.run('secrets reseal')).said).not.toContain('still opens')
 })
 
-it('release rotate warns if the providers have pruned the current release', async () => {
+it.each([
+  ['no', undefined],
+  ['a readable', { publicEnv: {}, encryptedEnv: '' }],
+])('release rotate warns of a pruned current release, with %s pending one', async (_, pending) => {
   fakeChain()
   const unavailable = eventMissing('0x')
-  vi.mocked(appReleases.readAppReleases).mockResolvedValue(Object({ unavailable }))
+  vi.mocked(appReleases.readAppReleases).mockResolvedValue(Object({ unavailable, pending }))
   const app = checkout({ 'eigenx.toml': CONFIG })
-  const { said } = await app.run(`release rotate --app-controller ${APP}`)
+  const { said, code } = await app.run(`release rotate --app-controller ${APP}`)
+  expect(code, said).toBe(0)
   expect(said).toMatch(/releases could not be read.*pruned/s)
 })
