@@ -1,6 +1,4 @@
 #!/usr/bin/env node
-import { createCommandLine, openOutput, reportFailure } from '../sdk/node/command-line.ts'
-import { help } from '../sdk/node/commands.ts'
 /**
  * The operator's program: the `kms` commands and nothing else. It is the trusted program that holds
  * a key share, and `contents.txt` lists every file and package in it.
@@ -22,6 +20,8 @@ import { help } from '../sdk/node/commands.ts'
  * The share comes from the DKG and the reshares that `epoch/driver.ts` runs.
  * @module
  */
+import { createCommandLine, openOutput, reportFailure } from '../sdk/node/command-line.ts'
+import { help } from '../sdk/node/commands.ts'
 import { exitWith } from '../sdk/node/exit.ts'
 import { registerKmsCommands } from './commands/kms.ts'
 import { addDeprecatedKmsCommands } from './deprecated/commands.ts'
@@ -30,6 +30,7 @@ const OTHER_COMMANDS =
   'The operator’s image has only the "kms" commands. For the others, install the package eigenx-tee, or build the image with "docker build --target cli -f kms/deploy/Dockerfile ."'
 
 const argv = process.argv.slice(2)
+const isService = argv[1] === 'serve'
 const output = openOutput()
 const program = createCommandLine(output)
   .description('An operator of the eigenx-tee threshold KMS.')
@@ -41,7 +42,7 @@ program.showHelpAfterError(OTHER_COMMANDS)
 
 try {
   await program.parseAsync(argv, { from: 'user' })
-  exitWith(0)
+  exitWith(0, { isService })
 } catch (error) {
-  exitWith(reportFailure(error, argv, output))
+  exitWith(reportFailure(error, argv, output), { isService })
 }

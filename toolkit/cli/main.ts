@@ -1,11 +1,11 @@
 #!/usr/bin/env node
-import { mkdir, readdir, realpath, stat } from 'node:fs/promises'
-import { isatty } from 'node:tty'
-import { openOutput } from '../../sdk/node/command-line.ts'
 /**
  * The entry point of `eigenx-tee`, the full command line.
  * @module
  */
+import { mkdir, readdir, realpath, stat } from 'node:fs/promises'
+import { isatty } from 'node:tty'
+import { openOutput } from '../../sdk/node/command-line.ts'
 import { exitWith } from '../../sdk/node/exit.ts'
 import {
   collectBounded,
@@ -81,4 +81,5 @@ const io: Io = {
     }),
 }
 
-exitWith(await run(process.argv.slice(2), io))
+const argv = process.argv.slice(2)
+exitWith(await run(argv, io), { isService: argv[1] === 'serve' })

@@ -31,7 +31,7 @@ addServeCommand(delegation, { ...output, interrupted })
 
 try {
   await program.parseAsync(argv, { from: 'user' })
-  exitWith(0)
+  exitWith(0, { isService: true })
 } catch (error) {
-  exitWith(reportFailure(error, argv, output))
+  exitWith(reportFailure(error, argv, output), { isService: true })
 }

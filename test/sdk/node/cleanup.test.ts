@@ -66,3 +66,12 @@ it('exitWith ends a process that lingers, once its output is written', () => {
   vi.advanceTimersByTime(2000)
   expect(exit).toHaveBeenCalledOnce()
 })
+
+it('exitWith ends a service even if the reader of its log has stalled', () => {
+  const exit = vi.spyOn(process, 'exit').mockReturnValue(undefined as never)
+  vi.spyOn(process, 'stderr', 'get').mockReturnValue(Object({ writableLength: 1 }))
+  exitWith(0, { isService: true })
+
+  vi.advanceTimersByTime(2000)
+  expect(exit).toHaveBeenCalledOnce()
+})
