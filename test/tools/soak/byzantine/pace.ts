@@ -18,13 +18,16 @@ export type Pace = {
 /** Ethereum finalizes 384 seconds at once, and a simulated block takes two. */
 export const ETHEREUM_FINALITY_STEP = 192
 
-/** The plan with mainnet's timeouts, on a set that needs most of a timeout for an attempt. */
-export function slowDown(plan: ByzantinePlan, pace = drawPace(plan.seed)): ByzantinePlan {
+/** The slowest set that the guarantee covers if an attacker proposes candidates. */
+export const MAX_WORK_SECONDS_WITH_CANDIDATES = 3
+
+/** The plan with mainnet's timeouts, on a slow set. */
+export function slowDown(plan: ByzantinePlan, pace = drawPace(plan)): ByzantinePlan {
   const windows = { attemptSeconds: MAINNET.attemptMs / 1000, postSeconds: MAINNET.postSeconds }
   return { ...plan, campaign: { ...plan.campaign, ...windows, pace } }
 }
 
-function drawPace(seed: number): Pace {
+function drawPace({ seed, campaign }: ByzantinePlan): Pace {
   const pick = pickWith(diceOf(seed, 'pace'))
   // Work and latency together stay within a timeout, as the guarantee requires.
   const speed = pick([
@@ -32,7 +35,10 @@ function drawPace(seed: number): Pace {
     { workSeconds: 40, delayMs: 2_000 },
     { workSeconds: 50, delayMs: 0 },
   ])
-  return { ...speed, finalityStep: pick([1, ETHEREUM_FINALITY_STEP]) }
+
+  const hasCandidates = campaign.steps.some(({ move }) => move.kind === 'proposes a candidate')
+  const workSeconds = hasCandidates ? MAX_WORK_SECONDS_WITH_CANDIDATES : speed.workSeconds
+  return { ...speed, workSeconds, finalityStep: pick([1, ETHEREUM_FINALITY_STEP]) }
 }
 
 /** @param n - The number of members. */
