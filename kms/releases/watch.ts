@@ -1,5 +1,5 @@
 /** Stores new releases as they become final, so that a pod can start for the first time months later. @module */
-import { mayLackHistory } from '../../sdk/chain/pruned.ts'
+import { mayBePruned, mayLackHistory } from '../../sdk/chain/pruned.ts'
 import { isRegistryV2 } from '../../sdk/chain/release-record.ts'
 import type { ChainLog } from '../../sdk/chain/wire.ts'
 import { type ReleaseKeeper, releaseTopics } from './keeper.ts'
@@ -10,6 +10,8 @@ const LOOK_BACK_BLOCKS = 1000n
 /** Ranges for `eth_getLogs`, tried in this order. Some free plans allow only five blocks. */
 const SPANS = [1000n, 100n, 10n, 5n]
 const PAGES_PER_STEP = 32
+/** Providers that disagree about such new blocks lag, and will agree later. An hour on Ethereum. */
+const RECENT_BLOCKS = 300n
 
 /** @returns One step, given the final block's number. It throws EigenxError CHAIN_*, STORE_*. */
 export function watchReleases(keeper: ReleaseKeeper): (final: bigint) => Promise<void> {
@@ -35,7 +37,9 @@ export function watchReleases(keeper: ReleaseKeeper): (final: bigint) => Promise
         )
         next = toBlock + 1n
       } catch (error) {
-        if (!mayLackHistory(error)) throw error
+        const isRecent = next > final - RECENT_BLOCKS
+        const maySkip = isRecent ? mayBePruned(error) : mayLackHistory(error)
+        if (!maySkip) throw error
         level++
       }
     }
