@@ -119,8 +119,8 @@ export function isWithin(
   }
 }
 
-/** Whether the walk of a path enters one of the folders. */
-export function isBelow(
+/** @returns A test of whether the walk of a path enters one of the folders. */
+export function createInsideTest(
   folders: readonly string[],
   links = USUAL_LINKS,
 ): (path: string) => boolean {

@@ -66,7 +66,7 @@ export function checkSealedVariables(
   pod: Pod,
   { name, env, commands: [command = [], ...probes] }: PreparedContainer,
   isGuardRequired: boolean,
-  isMarked: boolean,
+  hasGuardedStart: boolean,
 ): Finding[] {
   const sealed = Object.keys(env).filter((variable) => isSealed(env[variable] ?? ''))
   const path = `pod.yaml#${name}.env`
@@ -82,13 +82,13 @@ export function checkSealedVariables(
   }
   const unguarded = isPeerPod(pod) ? 'SEALED_UNGUARDED:peer-pod' : 'SEALED_UNGUARDED'
   const kind = isGuardRequired ? 'SEALED_UNGUARDED:required' : unguarded
-  return [...check(kind, isMarked ? [] : [command]), ...check('SEALED_IN_PROBE', probes)]
+  return [...check(kind, hasGuardedStart ? [] : [command]), ...check('SEALED_IN_PROBE', probes)]
 }
 
 /** For a release whose policy denies the host all output. */
-export function reportDeniedLogs(pod: Pod, hasSidecar: boolean, isMarked: boolean): Finding {
+export function reportDeniedLogs(pod: Pod, hasSidecar: boolean, hasGuardedStart: boolean): Finding {
   const path = 'policy.rego#policy_data.request_defaults.ReadStreamRequest'
-  if (isMarked) return finding('LOGS_DENIED:guarded', path)
+  if (hasGuardedStart) return finding('LOGS_DENIED:guarded', path)
   const kind = hasSidecar
     ? 'LOGS_DENIED:no-guard'
     : isPeerPod(pod)

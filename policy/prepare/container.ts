@@ -83,23 +83,28 @@ export function makeContainer(
   const { pod } = manifest
   const { name } = container
   const image = resolveImage(container, tagDigest, refuse)
+  const hasDigest = image.digest !== ''
+  // A variable without a name, or PATH without a value.
   const hasMalformedVariable = config?.env?.some((item) => item.startsWith('=') || item === 'PATH')
   if (hasMalformedVariable) refuse('image-variable', `${name}.image`)
 
   const environment = makeEnvironment(manifest, container, config?.env ?? [], refuse)
   const { fixed, restated } = environment
-  const env = [...(container.env ?? []), ...restated]
+  // The manifest repeats (restates) the image's variables that a Service's address would replace.
+  const deployedEnv = [...(container.env ?? []), ...restated]
 
   const args = makeArgs(container, environment.expand, config)
-  // Without a digest the image was not read, which is the cause to name.
-  if (args.length === 0 && image.digest !== '') refuse('no-command', `${name}.command`)
+  // An image without a digest was not read and is already refused, which explains a missing command.
+  if (args.length === 0 && hasDigest) refuse('no-command', `${name}.command`)
   const variableFields = describeVariables(environment, args)
-  const exec = listCommands({ ...container, env }, refuse)
+  const exec = listExecCommands({ ...container, env: deployedEnv }, refuse)
   refuseNonText(name, [...args, ...exec.flat()], fixed, refuse)
 
-  const isImageUnread = config === undefined && image.digest === ''
+  // Likewise, an unread image gets no second refusal for its unknown user.
+  const isImageUnread = config === undefined && !hasDigest
   const user = resolveUser(pod, container, config ?? {}, isImageUnread ? () => {} : refuse)
   const capabilities = planCapabilities(container, guardsTpm, refuse)
+  // The deployed manifest states these, so that the node sends what the policy expects.
   const addedSecurity = {
     ...user.implied,
     ...(capabilities.deployed && { capabilities: capabilities.deployed }),
@@ -107,6 +112,7 @@ export function makeContainer(
   const securityContext = { ...container.securityContext, ...addedSecurity }
 
   const qualified = qualifyImage(image.reference)
+  // The container's entry in policy_data.
   const data: JsonObject = {
     name,
     stage: findStage(pod, container),
@@ -136,7 +142,7 @@ export function makeContainer(
     deployed: {
       image: image.reference,
       ...(Object.keys(addedSecurity).length > 0 && { securityContext }),
-      ...(restated.length > 0 && { env }),
+      ...(restated.length > 0 && { env: deployedEnv }),
     },
     findings: reportContainer(manifest, container, { config, user, restated }),
   }
@@ -185,7 +191,7 @@ function reportContainer(
 
   // The manifest alone cannot show that the image adds no variables, volumes or groups.
   if (config === undefined) findings.push(finding('IMAGE_CONFIG_UNKNOWN', path))
-  // `utils/utils.go` of CRI-O (GeneratePasswd, GenerateGroup).
+  // CRI-O generates entries for an unlisted user: `utils/utils.go` (GeneratePasswd, GenerateGroup).
   if (!user.listed) findings.push(finding('USER_NOT_IN_IMAGE', path))
   if (user.uid !== 0 && user.groupsOfImage.length > 0)
     findings.push(finding('GROUPS_NOT_IN_MANIFEST', path, user.groupsOfImage.join(', ')))
@@ -248,7 +254,7 @@ export function ownCommand({ entrypoint = [], cmd = [] }: ImageConfig): string[]
  * The commands of exec probes and hooks. kubelet expands only probes, and uses the unexpanded
  * values (`pkg/kubelet/container/helpers.go`, ExpandContainerCommandOnlyStatic).
  */
-function listCommands(container: PodContainer, refuse: Refuse): string[][] {
+function listExecCommands(container: PodContainer, refuse: Refuse): string[][] {
   const written = new Map(container.env?.map(({ name, value = '' }) => [name, value]))
   const probes = PROBES.map((key) => {
     let room = MAX_POLICY_LINE
@@ -261,5 +267,6 @@ function listCommands(container: PodContainer, refuse: Refuse): string[][] {
   })
   const hooks = HOOKS.map((key) => container.lifecycle?.[key]?.exec?.command)
   const commands = [...probes, ...hooks].filter((command) => command !== undefined)
+  // Each distinct command once.
   return [...new Map(commands.map((command) => [JSON.stringify(command), command])).values()]
 }

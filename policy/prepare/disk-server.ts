@@ -58,7 +58,8 @@ type ServedDisk = {
   bytes: number | undefined
   /** Either the name of one claim, or the entry of `volumeClaimTemplates`. */
   source: { claimName: string } | { template: Fields }
-  apart: Separation | undefined
+  /** Keeps two pods that mount the claim off one node. */
+  separation: Separation | undefined
 }
 
 /** Names a StatefulSet and a Service, so it begins with a letter and has no dot. */
@@ -74,6 +75,7 @@ export function nameDiskServer(workload: string): string {
 export function makeDiskServer(manifest: Manifest, server: DiskServer, disk: ServedDisk): Fields[] {
   const name = nameDiskServer(manifest.name)
   const labels = { [DISK_SERVER_LABEL]: name }
+  // A null becomes `undefined`, so that the field is left out.
   const namespace = asRecord(manifest.workload.value.metadata).namespace ?? undefined
   const metadata = { name, namespace, labels }
 
@@ -81,7 +83,7 @@ export function makeDiskServer(manifest: Manifest, server: DiskServer, disk: Ser
   const programHash = createHash('sha256').update(server.program).digest('hex').slice(0, 10)
   const configMapName = `${name}-${programHash}`
 
-  const podLabels = { ...labels, ...disk.apart?.labels, ...NO_MESH.labels }
+  const podLabels = { ...labels, ...disk.separation?.labels, ...NO_MESH.labels }
   const annotations = { ...NO_MESH.annotations, ...readEvictionAnnotations(manifest) }
   const budget = readDisruptionBudget(manifest, podLabels)
   const replication = planReplicas(manifest, disk)
@@ -154,6 +156,7 @@ function makeStatefulSet(metadata: Metadata, replication: Fields, template: Fiel
 /** One server for a single claim, or one for each of the app's replicas. */
 function planReplicas(manifest: Manifest, { source }: ServedDisk): Fields {
   const { replicas, ordinals } = asRecord(manifest.workload.value.spec)
+  // An app that is scaled to zero needs no server.
   if (!('template' in source)) return { replicas: replicas === 0 ? 0 : 1 }
 
   // The app's persistentVolumeClaimRetentionPolicy is not copied, so every claim is kept.
@@ -164,16 +167,18 @@ function planReplicas(manifest: Manifest, { source }: ServedDisk): Fields {
   }
 }
 
+/** `undefined` for an empty list, or for an object with no field set. */
 const unlessEmpty = <T extends object>(value: T): T | undefined =>
   Object.values(value).some(Boolean) ? value : undefined
 
 function makeServerPod(
   manifest: Manifest,
   { image, configMapName, labels }: { image: string; configMapName: string; labels: Fields },
-  { bytes, source, apart }: ServedDisk,
+  { bytes, source, separation }: ServedDisk,
 ): Fields {
   const claimVolume =
     'template' in source ? String(asRecord(source.template.metadata).name) : 'claim'
+  // The user names a claim template, so the program's volume must avoid that name.
   const programVolume = claimVolume === 'program' ? 'server' : 'program'
   const volumeMounts = [
     { name: programVolume, mountPath: '/program', readOnly: true },
@@ -186,7 +191,7 @@ function makeServerPod(
 
   const app = manifest.pod
   return {
-    ...placeServer(manifest, labels, apart),
+    ...placeServer(manifest, labels, separation),
     priorityClassName: app.priorityClassName,
     imagePullSecrets: app.imagePullSecrets,
     automountServiceAccountToken: false,
@@ -206,14 +211,18 @@ function makeServerPod(
   }
 }
 
-/** Every request of the disk crosses the app's node, so the server keeps to the same nodes. */
-function placeServer(manifest: Manifest, labels: Fields, apart: Separation | undefined): Fields {
+/** All disk traffic passes through the app's node, so the server takes the app's node constraints. */
+function placeServer(
+  manifest: Manifest,
+  labels: Fields,
+  separation: Separation | undefined,
+): Fields {
   const app = manifest.pod
   const { preferred, constraints } = spreadServers(manifest, labels)
   const affinity = {
     nodeAffinity: asRecord(app.affinity).nodeAffinity,
     podAntiAffinity: unlessEmpty({
-      requiredDuringSchedulingIgnoredDuringExecution: apart && [apart.term],
+      requiredDuringSchedulingIgnoredDuringExecution: separation && [separation.term],
       preferredDuringSchedulingIgnoredDuringExecution: unlessEmpty(preferred),
     }),
   }
@@ -240,6 +249,7 @@ function makeServerContainer(
     name: 'disk',
     image,
     command: ['node', '--max-semi-space-size=1', `/program/${PROGRAM}`],
+    // kubelet fills in $(POD) and $(NAMESPACE) from `env`.
     args: ['/claim', '$(POD).$(NAMESPACE)', ...(bytes === undefined ? [] : [String(bytes)])],
     env: [
       field('POD', 'metadata.name'),

@@ -49,13 +49,13 @@ export type Draft = {
 
 export function draftRelease(parsed: Manifest, input: ToolkitInput, refuse: Refuse): Draft {
   const rewritten = rewritePod(parsed, input, refuse)
-  const { pod, volume, containers, app, isMarked } = rewritten
+  const { pod, volume, containers, app, hasGuardedStart } = rewritten
   const guest = planGuest(parsed, rewritten, input, refuse)
   const { files, sealed, volumes } = guest
   const deployed = new Map(containers.map((item) => [item.name, item.deployed]))
   const final = mapContainers(withoutGuardAliases(volumes.pod), (item) => {
     const container = { ...item, ...deployed.get(item.name) }
-    return isMarked ? inlineVariables(parsed, container) : container
+    return hasGuardedStart ? inlineVariables(parsed, container) : container
   })
   const entries = containers.map(({ name, data }) => {
     const mounts = volumes.mounts.get(name) ?? []
@@ -63,7 +63,7 @@ export function draftRelease(parsed: Manifest, input: ToolkitInput, refuse: Refu
   })
   const imageCount = new Set(containers.map(({ imageDigest }) => imageDigest)).size
   const allowsReading = input.allowLogs === true || (input.logsTo ?? []).length > 0
-  const allowsSwap = imageCount > 1 && (isMarked || input.allowImageSwap === true)
+  const allowsSwap = imageCount > 1 && (hasGuardedStart || input.allowImageSwap === true)
   return {
     manifest: { ...parsed, pod: final },
     edits: volume?.edits ?? [],
@@ -97,7 +97,8 @@ function planGuest(
   input: ToolkitInput,
   refuse: Refuse,
 ): GuestPlan {
-  const { pod, configOf, volume, guardTable, start, containers, hasSidecar, isMarked } = rewritten
+  const { pod, configOf, volume, guardTable, start, containers, hasSidecar, hasGuardedStart } =
+    rewritten
   const sealed = containers.flatMap(({ name, env }) =>
     Object.entries(env).flatMap(([variable, value]) =>
       isSealed(value) ? [{ path: `${name}.env.${variable}`, value }] : [],
@@ -122,7 +123,7 @@ function planGuest(
   }
   const opensSealed = opensSecrets(given) || (broker && sealed.length > 0)
 
-  const hosts = isMarked && input.pinHosts === true ? describeHosts(pod, refuse) : ''
+  const hosts = hasGuardedStart && input.pinHosts === true ? describeHosts(pod, refuse) : ''
   const volumes = planVolumes(
     { ...parsed, pod: start?.pod ?? pod },
     configOf,
@@ -149,7 +150,7 @@ function planGuest(
 type HostPermissions = { imageCount: number; allowsReading: boolean; allowsSwap: boolean }
 
 function listFindings(
-  { pod, containers, unmarked, hasSidecar, isGuarded, isMarked }: RewrittenPod,
+  { pod, containers, unmarked, hasSidecar, usesGuardDevice, hasGuardedStart }: RewrittenPod,
   { files, volumes, ports, volumeFindings, guarded, hasCredentials }: GuestPlan,
   input: ToolkitInput,
   { imageCount, allowsReading, allowsSwap }: HostPermissions,
@@ -161,8 +162,10 @@ function listFindings(
     )
   return [
     ...containers.flatMap((container) => container.findings),
-    ...containers.flatMap((container) => checkSealedVariables(pod, container, isGuarded, isMarked)),
-    ...(allowsReading ? [] : [reportDeniedLogs(pod, hasSidecar, isMarked)]),
+    ...containers.flatMap((container) =>
+      checkSealedVariables(pod, container, usesGuardDevice, hasGuardedStart),
+    ),
+    ...(allowsReading ? [] : [reportDeniedLogs(pod, hasSidecar, hasGuardedStart)]),
     ...ports.findings,
     ...reportBrokerSecrets(pod, files, input),
     ...reportUnpinnedHosts(pod, containers, guarded, input.pinHosts === true),

@@ -53,9 +53,14 @@ export type Environment = {
   otherShapes: () => Readonly<Record<string, VariableShape>>
 }
 
-/** `holes` counts the references to boot values in `text`, and `placeholders` its `${sealed.NAME}`. */
+/**
+ * A boot value is a variable that the cluster fills at boot. A hole is a reference to one, which stays
+ * in the text: `http://$(POD_IP)` has one hole. `placeholders` counts the text's `${sealed.NAME}`.
+ */
 type Value = { text: string; holes: number; placeholders: number }
 type Variable = Value | ClusterValue
+
+const isBootValue = (variable: Variable): variable is ClusterValue => 'shape' in variable
 
 /** A value that kubelet does not expand. */
 const verbatim = (text: string): Value => ({
@@ -65,6 +70,7 @@ const verbatim = (text: string): Value => ({
 })
 
 export const DEFAULT_PATH = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin'
+const SEALED_AFTER_BLANK = /^\s+sealed\.\S*\.ey/
 const REFERENCE = /\$\(([\w.-]+)\)/g
 
 /** @param imageEnv - `NAME=value` entries, which kubelet does not use for expansion. */
@@ -77,24 +83,28 @@ export function makeEnvironment(
   const refuse: Refuse = (kind, path, ...values) =>
     refuseInPod(kind, `${container.name}.${path}`, ...values)
 
-  // The expander reads `own` while it is filled: a variable can refer to earlier ones.
-  const own = new Map<string, Variable>()
-  const expander = createExpander(manifest, own, refuse)
-  defineVariables(manifest, container, own, expander, refuse)
+  // The expander reads `ofManifest` while it is filled: a variable can refer to earlier ones.
+  const ofManifest = new Map<string, Variable>()
+  const expander = createExpander(manifest, ofManifest, refuse)
+  defineVariables(manifest, container, ofManifest, expander, refuse)
 
   const ofImage = readImageEnv(imageEnv)
-  const restated = findRestated(manifest, ofImage, own)
-  const { fixed, open, templates, holesInVariables } = mergeVariables(ofImage, own, refuse)
-  if (!fixed.has('PATH') && !own.has('PATH')) fixed.set('PATH', DEFAULT_PATH)
+  const restated = findRestated(manifest, ofImage, ofManifest)
+  const { fixed, open, templates, holesInVariables } = mergeVariables(ofImage, ofManifest, refuse)
+  if (!fixed.has('PATH') && !ofManifest.has('PATH')) fixed.set('PATH', DEFAULT_PATH)
 
   const { referenced } = expander
   checkVariables(fixed, open, referenced, refuse)
 
+  // The caller expands the command word by word, then calls `bootValues`, which needs this total.
   let holesInCommand = 0
   return {
     fixed,
     open: [...open.keys()].sort(),
-    overridden: findOverridden(ofImage, [...own.keys(), ...restated.map(({ name }) => name)]),
+    overridden: findOverridden(ofImage, [
+      ...ofManifest.keys(),
+      ...restated.map(({ name }) => name),
+    ]),
     restated,
     templates,
     expand: (word, path) => {
@@ -113,17 +123,17 @@ export function makeEnvironment(
   }
 }
 
-/** Fills `own` with the manifest's variables, in kubelet's order: `envFrom`, then `env`. */
+/** Fills `ofManifest` with the manifest's variables, in kubelet's order: `envFrom`, then `env`. */
 function defineVariables(
   manifest: Manifest,
   container: PodContainer,
-  own: Map<string, Variable>,
-  { expand, spend }: ReturnType<typeof createExpander>,
+  ofManifest: Map<string, Variable>,
+  { expand, reserveText }: ReturnType<typeof createExpander>,
   refuse: Refuse,
 ): void {
   for (const [name, text] of readEnvFrom(manifest, container, refuse)) {
-    if (!spend(name.length + text.length + 1)) break
-    own.set(name, verbatim(text))
+    if (!reserveText(name.length + text.length + 1)) break
+    ofManifest.set(name, verbatim(text))
   }
 
   const written = container.env ?? []
@@ -133,33 +143,39 @@ function defineVariables(
 
   for (const { name, value = '', valueFrom } of entries) {
     // The value may refer to the variable's previous value.
-    const variable =
-      valueFrom === undefined
-        ? expand(value, `env.${name}`)
-        : (describeClusterValue(manifest, valueFrom) ??
-          readKey(manifest, valueFrom, `env.${name}.valueFrom`, refuse))
+    let variable: Variable | undefined
+    if (valueFrom === undefined) variable = expand(value, `env.${name}`)
+    else
+      variable =
+        describeClusterValue(manifest, valueFrom) ??
+        readKey(manifest, valueFrom, `env.${name}.valueFrom`, refuse)
     // An optional key that the ConfigMap does not have changes nothing.
     if (variable === undefined) continue
-    if (valueFrom !== undefined && 'text' in variable && !spend(variable.text.length)) break
-    own.delete(name)
-    own.set(name, variable)
+
+    // `expand` has already reserved room for a written value.
+    if (valueFrom !== undefined && !isBootValue(variable) && !reserveText(variable.text.length))
+      break
+    // A redefined variable moves to the end.
+    ofManifest.delete(name)
+    ofManifest.set(name, variable)
   }
 }
 
+/** See `Environment.restated`. Each `$` is doubled, so that kubelet does not expand the value. */
 function findRestated(
   manifest: Manifest,
   ofImage: readonly [string, string][],
-  own: ReadonlyMap<string, Variable>,
+  ofManifest: ReadonlyMap<string, Variable>,
 ): Environment['restated'] {
   return [...new Map(ofImage)]
-    .filter(([name]) => !own.has(name) && isServiceLink(manifest, name))
+    .filter(([name]) => !ofManifest.has(name) && isServiceLink(manifest, name))
     .map(([name, text]) => ({ name, value: text.replaceAll('$', () => '$$') }))
 }
 
 /** Lays the manifest's variables over the image's, and sets apart those that the cluster fills. */
 function mergeVariables(
   ofImage: readonly [string, string][],
-  own: ReadonlyMap<string, Variable>,
+  ofManifest: ReadonlyMap<string, Variable>,
   refuse: Refuse,
 ) {
   const fixed = new Map(ofImage)
@@ -167,8 +183,8 @@ function mergeVariables(
   const templates = new Map<string, Value>()
   let holesInVariables = 0
 
-  for (const [name, variable] of own)
-    if ('shape' in variable) {
+  for (const [name, variable] of ofManifest)
+    if (isBootValue(variable)) {
       fixed.delete(name)
       open.set(name, variable)
     } else {
@@ -187,7 +203,7 @@ function checkVariables(
   refuse: Refuse,
 ): void {
   for (const [name, text] of fixed)
-    if (/^\s+sealed\.\S*\.ey/.test(text)) refuse('sealed-after-blank', `env.${name}`)
+    if (SEALED_AFTER_BLANK.test(text)) refuse('sealed-after-blank', `env.${name}`)
 
   for (const name of [...fixed.keys(), ...open.keys()].filter(isPaddedName))
     refuse('variable-name', 'env', quote(name))
@@ -216,11 +232,15 @@ function checkBootReferences(
 }
 
 /** Expands with the variables defined so far, within one size limit for the container. */
-function createExpander(manifest: Manifest, own: ReadonlyMap<string, Variable>, refuse: Refuse) {
+function createExpander(
+  manifest: Manifest,
+  ofManifest: ReadonlyMap<string, Variable>,
+  refuse: Refuse,
+) {
   /** The boot values to which an expanded text refers. */
   const referenced = new Map<string, BootShape>()
   let room = MAX_CONTAINER_TEXT
-  const spend = (length: number): boolean => {
+  const reserveText = (length: number): boolean => {
     room -= length
     if (room < 0) refuse('too-much-text', 'env', MAX_CONTAINER_TEXT)
     return room >= 0
@@ -228,16 +248,19 @@ function createExpander(manifest: Manifest, own: ReadonlyMap<string, Variable>, 
 
   const expand = (written: string, path: string): Value => {
     let holes = 0
+    // `$$` is an escaped `$`, which begins no placeholder.
     let placeholders = countPlaceholders(written.replaceAll('$$', '\0'))
+    /** Also counts holes and placeholders. `undefined` leaves `$(NAME)` in the text. */
     const lookUp = (name: string): string | undefined => {
-      const variable = own.get(name)
-      if (variable !== undefined && 'text' in variable) {
-        const isWhole = path.startsWith('env.') && written === `$(${name})`
-        if (isSealed(variable.text) && !isWhole) refuse('sealed-in-text', path, name)
+      const variable = ofManifest.get(name)
+      if (variable !== undefined && !isBootValue(variable)) {
+        const isWholeVariable = path.startsWith('env.') && written === `$(${name})`
+        if (isSealed(variable.text) && !isWholeVariable) refuse('sealed-in-text', path, name)
         holes += variable.holes
         placeholders += variable.placeholders
         return variable.text
       }
+      // A boot value becomes a hole if the rules can check its shape, and `REFERENCE` matches its name.
       if (variable?.asReference !== undefined && /^[\w.-]+$/.test(name)) {
         referenced.set(name, variable.asReference)
         holes++
@@ -247,11 +270,15 @@ function createExpander(manifest: Manifest, own: ReadonlyMap<string, Variable>, 
         refuse('value-at-boot', path, name)
       return undefined
     }
+
+    // Text over either limit is refused, and counts as empty.
     const text = room < 0 ? '' : expandReferences(written, lookUp, MAX_POLICY_LINE)
     if (text === undefined) refuse('line-too-long', path, MAX_POLICY_LINE)
-    return text !== undefined && spend(text.length) ? { text, holes, placeholders } : verbatim('')
+    return text !== undefined && reserveText(text.length)
+      ? { text, holes, placeholders }
+      : verbatim('')
   }
-  return { expand, spend, referenced }
+  return { expand, reserveText, referenced }
 }
 
 /** In order, with repeated names. containerd drops an entry without `=`. */

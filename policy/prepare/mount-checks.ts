@@ -6,7 +6,7 @@ import {
   findCovered,
   findMisnested,
   findReplaceable,
-  isBelow,
+  createInsideTest,
   isUnmountable,
   isWithin,
   type Links,
@@ -56,7 +56,7 @@ function checkHostFolders(
   const pinned = pins.map(({ destination }) => destination)
   const ofHost = copied.filter((one) => !pinned.includes(one))
   const hosts = pinsHosts ? [HOSTS_FILE] : []
-  const isInCopy = isBelow([...copied, ...POD_FILES], links)
+  const isInCopy = createInsideTest([...copied, ...POD_FILES], links)
   for (const { destination, volume } of mounts)
     if (volume !== undefined && isInCopy(destination))
       refuse('volume-in-host-folder', `${path}.${volume.slice(0, 64)}`)
@@ -67,7 +67,7 @@ function checkHostFolders(
     refuse('pinned-in-host-folder', path, quote(one))
   for (const file of findCovered(pins, copied, links))
     refuse('pinned-file-covered', path, quote(file))
-  const isInHostFolder = isBelow([...ofHost, ...POD_FILES], links)
+  const isInHostFolder = createInsideTest([...ofHost, ...POD_FILES], links)
   const files = pins.flatMap((pin) => pin.files.map((file) => pathInContainer(pin, file)))
   for (const volume of ofImage) {
     if (isInHostFolder(volume)) refuse('image-volume', path, volume)

@@ -8,7 +8,7 @@
 
 import { posix } from 'node:path'
 import { finding, quote } from '../findings.ts'
-import { isBelow, resolvePath, SERVICE_ACCOUNT } from '../mount-path.ts'
+import { createInsideTest, resolvePath, SERVICE_ACCOUNT } from '../mount-path.ts'
 import type { Finding } from '../types.ts'
 import { CDI_VARIABLE, VOLUME_DEVICE_PATH, volumeCdiDevice } from '../volume-device.ts'
 import {
@@ -82,34 +82,37 @@ export function planPersistentVolume(
   const uses = listClaimUses(manifest)
   const [first] = uses
   if (first === undefined) return undefined
+  // A pod may mount only one claim: `checkClaimUses` refuses any other.
   const { claim, at: path } = first
 
-  const isServed = needsDiskServer(manifest.pod, claim, context)
-  checkClaimUses(manifest.pod, uses, first, isServed, context)
+  // The runtime attaches the claim's disk to the guest, unless a disk server has to serve it.
+  const isAttached = !needsDiskServer(manifest.pod, claim, context)
+  checkClaimUses(manifest.pod, uses, first, isAttached, context)
   refuseCdiVariable(manifest, context)
 
-  const planClaim = isServed ? planServedClaim : planAttachedClaim
+  const planClaim = isAttached ? planAttachedClaim : planServedClaim
   const plan: ClaimPlan & Partial<ServedClaim> = planClaim(manifest, claim, { ...context, path })
+  let { pod, findings } = plan
 
   const name = claim.volume
   const placeholder = nameOfPart(name, 'placeholder')
-  const pod = mountPlaceholders(plan.pod, uses, { name, placeholder, isServed })
+  pod = mountPlaceholders(pod, uses, { name, placeholder, isAttached })
 
-  let volumes = pod.volumes ?? []
-  let findings = plan.findings
-  if (!isServed) {
-    const inMemory = keepInMemory(pod, context)
-    volumes = inMemory.volumes
+  if (isAttached) {
+    const inMemory = moveEmptyDirsToMemory(pod, context)
+    pod = { ...pod, volumes: inMemory.volumes }
     findings = [finding('VOLUME_NEEDS', `pod.yaml#${path}`), ...findings, ...inMemory.findings]
   }
+  pod = { ...pod, volumes: [...(pod.volumes ?? []), { name: placeholder, emptyDir: MEMORY }] }
 
+  const mountingWorkload = plan.server?.name ?? manifest.name
   return {
     ...plan,
     name,
     placeholder,
     mounts: uses.filter((use) => use.claim === claim).map(describeMount),
-    claim: recordClaim(manifest, claim, plan.server?.name ?? manifest.name),
-    pod: { ...pod, volumes: [...volumes, { name: placeholder, emptyDir: MEMORY }] },
+    claim: recordClaim(manifest, claim, mountingWorkload),
+    pod,
     findings,
   }
 }
@@ -126,6 +129,7 @@ function listClaimUses(manifest: Manifest): ClaimUse[] {
 
 function needsDiskServer(pod: Pod, claim: Claim, { isSimulated }: VolumeContext): boolean {
   if (isPeerPod(pod)) return true
+  // Only a Block claim can be attached, so a simulation takes any other for a peer pod's.
   return isSimulated && claim.object !== undefined && specOf(claim).volumeMode !== 'Block'
 }
 
@@ -134,13 +138,13 @@ function checkClaimUses(
   pod: Pod,
   uses: readonly ClaimUse[],
   first: ClaimUse,
-  isServed: boolean,
+  isAttached: boolean,
   { hasSidecar, refuse }: VolumeContext,
 ): void {
   const name = first.claim.volume
   for (const { claim, container, mount, at } of uses) {
     if (claim !== first.claim) refuse('claim-second', at, quote(name))
-    else if (!isServed && runsBeside(pod, container, first.container)) refuse('claim-shared', at)
+    else if (isAttached && runsBeside(pod, container, first.container)) refuse('claim-shared', at)
     if (!isSubPath(mount.subPath)) refuse('claim-sub-path', `${at}.subPath`)
     if (!MOUNT_PATH.test(mount.mountPath)) refuse('claim-mount-path', `${at}.mountPath`)
   }
@@ -155,7 +159,7 @@ function checkClaimUses(
 function mountPlaceholders(
   pod: Pod,
   uses: readonly ClaimUse[],
-  { name, placeholder, isServed }: { name: string; placeholder: string; isServed: boolean },
+  { name, placeholder, isAttached }: { name: string; placeholder: string; isAttached: boolean },
 ): Pod {
   const claimVolumes = new Set(uses.map(({ mount }) => mount.name))
   return mapContainers(pod, (container) => {
@@ -165,7 +169,7 @@ function mountPlaceholders(
     return {
       ...container,
       env: [...(container.env ?? []), { name: CDI_VARIABLE, value: volumeCdiDevice(use.index) }],
-      ...(!isServed && { volumeDevices: [{ name, devicePath: VOLUME_DEVICE_PATH }] }),
+      ...(isAttached && { volumeDevices: [{ name, devicePath: VOLUME_DEVICE_PATH }] }),
       volumeMounts: container.volumeMounts?.map((mount) =>
         claimVolumes.has(mount.name)
           ? { name: placeholder, mountPath: normalize(mount.mountPath), readOnly: true }
@@ -198,6 +202,7 @@ const isSubPath = (path: string | undefined): boolean =>
 /** The runtime unplugs an attached disk when a container that uses it exits, so they must run in sequence. */
 function runsBeside(pod: Pod, container: PodContainer, first: PodContainer): boolean {
   if (pod.containers.includes(container)) return container !== first
+  // Of the init containers, only a sidecar keeps running.
   return container.restartPolicy === 'Always'
 }
 
@@ -207,7 +212,7 @@ export const isPeerPod = (pod: Pod): boolean =>
     ({ resources }) => resources?.limits?.['kata.peerpods.io/vm'] !== undefined,
   )
 
-/** kata-agent reads only the first variable of that name. */
+/** A container may not set `CDI_VARIABLE` itself: kata-agent reads only the first of that name. */
 export function refuseCdiVariable(
   manifest: Manifest,
   { configOf, refuse }: Pick<VolumeContext, 'configOf' | 'refuse'>,
@@ -223,7 +228,7 @@ export function refuseCdiVariable(
 }
 
 /** The runtime may attach a blank disk for an emptyDir, which the guest could take for the claim. */
-function keepInMemory(
+function moveEmptyDirsToMemory(
   pod: Pod,
   { convert, refuse }: VolumeContext,
 ): { volumes: NonNullable<Pod['volumes']>; findings: Finding[] } {
@@ -254,7 +259,7 @@ export function markPlaceholders(
   const paths = volume.mounts
     .filter((mount) => mount.container === container)
     .map(({ path }) => path)
-  const isInside = isBelow(paths)
+  const isInside = createInsideTest(paths)
   const at = `${container}.volumeMounts.${volume.name}`
   for (const { destination, kind } of mounts) {
     const isRepeated =

@@ -88,7 +88,7 @@ export function readManifest(
   refuse?: Refuse,
 ): Manifest {
   const { object, title, template, path, namespace, isIndexed } = chosen
-  const lineOf = (at: string) => findLine(documents[object.document], path, at)
+  const lineOf = (refusalPath: string) => findLine(documents[object.document], path, refusalPath)
   const values = documents.map(({ value }) => value)
 
   return {
@@ -125,6 +125,8 @@ function findLine(
   const lineAt = (path: string[]): number => document?.lineOf([...templatePath, ...path]) ?? 1
   if (steps[0] === 'spec') return lineAt(steps)
 
+  // The list that has the container gives a line inside it, and the other list only its own first
+  // line. The later line is taken.
   return Math.max(
     lineAt(['spec', 'containers', ...steps]),
     lineAt(['spec', 'initContainers', ...steps]),
@@ -138,14 +140,14 @@ function createWriter(
   return (pod, annotation, edits = []) => {
     const metadata = asRecord(template.metadata)
     const annotations = { ...asRecord(metadata.annotations), [annotation.name]: annotation.value }
-    const isPinned = findPinnedSources(pod)
+    const hasPinnedConfigMap = createPinnedConfigMapTest(pod)
 
     const texts = documents.map((document, index) => {
       const changes: [path: readonly string[], value: unknown][] = []
       if (index === object.document) {
         changes.push([[...path, 'metadata'], { ...metadata, annotations }])
         changes.push([[...path, 'spec'], pod])
-      } else if (document.mayBeFolded && isPinned(document.value)) {
+      } else if (document.mayBeFolded && hasPinnedConfigMap(document.value)) {
         // Writing the whole document anew unfolds its text, which Helm would otherwise change.
         changes.push([[], document.value])
       }
@@ -159,50 +161,62 @@ function createWriter(
   }
 }
 
-/** Whether a document has a ConfigMap from which the pod takes variables or pinned files. */
-function findPinnedSources(pod: Pod): (document: unknown) => boolean {
+/** @returns A test of whether a document has a ConfigMap with the pod's variables or pinned files. */
+function createPinnedConfigMapTest(pod: Pod): (document: unknown) => boolean {
   const names = new Set<unknown>(
     allContainers(pod).flatMap(({ env = [], envFrom = [] }) => [
       ...env.flatMap(({ valueFrom }) => valueFrom?.configMapKeyRef?.name ?? []),
       ...envFrom.flatMap(({ configMapRef }) => configMapRef?.name ?? []),
     ]),
   )
-  const isMarked = pod.containers[0]?.command?.[0]?.startsWith(MARKER_ROOT) === true
-  for (const volume of isMarked ? (pod.volumes ?? []) : [])
-    for (const source of [volume, asRecord(volume.projected).sources].flat())
-      names.add(asRecord(asRecord(source).configMap).name)
+
+  // Only guarded start pins the files of volumes. It shows in the marker before each command.
+  const hasGuardedStart = pod.containers[0]?.command?.[0]?.startsWith(MARKER_ROOT) === true
+  if (hasGuardedStart)
+    for (const volume of pod.volumes ?? [])
+      for (const source of [volume, asRecord(volume.projected).sources].flat())
+        names.add(asRecord(asRecord(source).configMap).name)
+
   return (document) =>
     listObjects([document]).some(
       ({ kind, metadata }) => kind === 'ConfigMap' && names.has(asRecord(metadata).name),
     )
 }
 
+/** Faulty fields go to `refuse` if the pod can be read without them. Otherwise they are thrown. */
 function readSpec(written: unknown, lineOf: Manifest['lineOf'], refuse: Refuse | undefined): Pod {
   const spec = dropNulls(written)
   const parsed = podSpec.safeParse(spec)
   if (parsed.success) return parsed.data
+
+  // A fault without a reason is an unknown field.
   const faults = parsed.error.issues.flatMap((issue): { steps: string[]; reason?: string }[] => {
     const steps = issue.path.map(String)
     if (issue.code !== 'unrecognized_keys') return [{ steps, reason: issue.message }]
     return issue.keys.map((key) => ({ steps: [...steps, key] }))
   })
-  for (const { steps } of faults) {
-    const parent = steps.slice(0, -1).reduce((at, step) => asRecord(at)[step], spec)
-    Reflect.deleteProperty(asRecord(parent), steps.at(-1) ?? '')
-  }
-  const rest = podSpec.safeParse(spec).data
-  const report = createRefusalReport()
-  const sink = rest === undefined || refuse === undefined ? report.refuse : refuse
+
+  // Try again without the faulty fields, so that one run also finds the pod's other problems.
+  for (const { steps } of faults) deleteField(spec, steps)
+  const canContinue = podSpec.safeParse(spec).success && refuse !== undefined
+
+  const fatal = createRefusalReport()
+  const refuseField = canContinue ? refuse : fatal.refuse
   for (const { steps, reason } of faults) {
     const at = ['spec', ...steps.map((step) => step.slice(0, 64))].join('.')
-    if (reason === undefined) sink('field-unknown', at)
-    else sink('field-invalid', at, reason)
+    if (reason === undefined) refuseField('field-unknown', at)
+    else refuseField('field-invalid', at, reason)
   }
-  report.settle(lineOf)
+  fatal.throwIfRefused(lineOf)
   return podSpec.parse(spec)
 }
 
-/** Kubernetes treats a null field as absent. */
+function deleteField(root: unknown, steps: readonly string[]): void {
+  const parent = steps.slice(0, -1).reduce((at, step) => asRecord(at)[step], root)
+  Reflect.deleteProperty(asRecord(parent), steps.at(-1) ?? '')
+}
+
+/** Kubernetes treats a null field as absent. @returns A deep copy. */
 function dropNulls(spec: unknown): unknown {
   const text = JSON.stringify(spec ?? {}, (_, value: unknown) => value ?? undefined)
   return JSON.parse(text)
@@ -258,14 +272,15 @@ function locateObjects(document: number, value: unknown, path: string[]): Manife
 
 /** As in `readResources`, a claim of the pod's own namespace wins over one that may be there. */
 function findClaims(objects: readonly ManifestObject[], namespace: unknown): Manifest['claims'] {
-  const [own, others] = [new Map<string, ManifestObject>(), new Map<string, ManifestObject>()]
+  const certain = new Map<string, ManifestObject>()
+  const possible = new Map<string, ManifestObject>()
   for (const object of objects) {
-    const { name, namespace: its } = asRecord(object.value.metadata)
+    const { name, namespace: claimNamespace } = asRecord(object.value.metadata)
     if (object.value.kind !== 'PersistentVolumeClaim' || typeof name !== 'string') continue
-    if ((its ?? 'default') === (namespace ?? 'default')) own.set(name, object)
-    else if (its == null || namespace == null) others.set(name, object)
+    if ((claimNamespace ?? 'default') === (namespace ?? 'default')) certain.set(name, object)
+    else if (claimNamespace == null || namespace == null) possible.set(name, object)
   }
-  return new Map([...others, ...own])
+  return new Map([...possible, ...certain])
 }
 
 /** The name of the disk server to which the object belongs, if it does. */

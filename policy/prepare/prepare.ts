@@ -68,11 +68,12 @@ export function prepareRelease(input: PrepareInput): PreparedRelease {
   return prepared
 }
 
-/** `prepareRelease`, which also returns the manifest with the pod as `podYaml` has it, and its claim. */
+/** Like `prepareRelease`, but also returns the rewritten manifest and its PersistentVolumeClaim. */
 export function prepareWithManifest(
   input: ToolkitInput,
 ): PreparedRelease & Pick<Draft, 'manifest' | 'claim'> {
-  const { refuse, settle } = createRefusalReport()
+  // `refuse` only collects, so that one error lists every field that has to change.
+  const { refuse, throwIfRefused } = createRefusalReport()
   const parsed = parsePod(input.podYaml, input.workload, refuse)
   const draft = draftRelease(parsed, input, refuse)
   const { manifest, files, app } = draft
@@ -80,7 +81,7 @@ export function prepareWithManifest(
   const policyRego = joinPolicy(EIGENX_RULES, draft.data)
   if (longestLine(policyRego) > MAX_POLICY_LINE)
     refuse('line-too-long', 'spec.containers', MAX_POLICY_LINE)
-  settle(manifest.lineOf)
+  throwIfRefused(manifest.lineOf)
   if (policyRego.length > MAX_POLICY)
     throw inputTooLarge(
       'config',
@@ -94,6 +95,7 @@ export function prepareWithManifest(
     data: { ...files, 'policy.rego': policyRego },
   })
   const fullForm = encodeInitdata(utf8ToBytes(initdataToml))
+  // Only a pod that may not fit AWS's user data, with its registry logins, gets the short form.
   const isShort = needsShortForm(fullForm, files, input.estimateLogins?.(manifest))
   const annotation = {
     name: INITDATA_ANNOTATION,
@@ -102,6 +104,8 @@ export function prepareWithManifest(
 
   // Parse the output again, so that the pin covers the initdata as an operator reads it.
   const { initdata, pins, verdict } = describeInitdata(utf8ToBytes(annotation.value))
+  // The CDH gets the keys of sealed values from the helper's key broker, on loopback.
+  const usesHelperBroker = brokerPort(files) !== undefined
 
   return {
     podYaml: writePodYaml(draft, annotation, input.annotations),
@@ -114,7 +118,7 @@ export function prepareWithManifest(
     pins,
     imageDigest: app?.imageDigest ?? '',
     registry: findAppRegistry(draft),
-    sealed: brokerPort(files) === undefined ? [] : draft.sealed,
+    sealed: usesHelperBroker ? draft.sealed : [],
     findings: [
       ...draft.findings,
       ...checkSizes(manifest, annotation, policyRego, files, isShort),

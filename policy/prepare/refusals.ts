@@ -552,7 +552,7 @@ export const refuseAtOnce: Refuse = (kind, path, ...values) => {
 export type RefusalReport = {
   refuse: Refuse
   /** @throws EigenxError CONFIG_INVALID with every refusal so far, and the path of the first */
-  settle: (lineOf: (path: string) => number) => void
+  throwIfRefused: (lineOf: (path: string) => number) => void
 }
 
 export function createRefusalReport(): RefusalReport {
@@ -561,7 +561,7 @@ export function createRefusalReport(): RefusalReport {
     refuse: (kind, path, ...values) => {
       found.set(`${kind} ${path} ${values}`, { path, ...textOf(kind, values) })
     },
-    settle: (lineOf) => {
+    throwIfRefused: (lineOf) => {
       const [first, ...others] = found.values()
       if (first === undefined) return
       if (others.length === 0)

@@ -28,9 +28,9 @@ export type RewrittenPod = {
   /** The helper runs as a container of the pod. */
   hasSidecar: boolean
   /** The containers request the guard by its CDI device. */
-  isGuarded: boolean
+  usesGuardDevice: boolean
   /** The containers request the guard by the marker of guarded start. */
-  isMarked: boolean
+  hasGuardedStart: boolean
 }
 
 export function rewritePod(parsed: Manifest, input: ToolkitInput, refuse: Refuse): RewrittenPod {
@@ -50,11 +50,14 @@ export function rewritePod(parsed: Manifest, input: ToolkitInput, refuse: Refuse
   const withVolume = volume?.pod ?? edited
 
   const guardTable = describeGuard(input, refuse)
-  const isMarked = input.guardedStart === true
-  // The marker takes the place of the guard's CDI device.
-  const isGuarded = guardTable !== '' && !isMarked
-  if (isGuarded && !volume) refuseCdiVariable({ ...parsed, pod: edited }, { configOf, refuse })
-  const withGuard = isGuarded ? requestGuardDevice(withVolume) : withVolume
+  const requiresGuard = guardTable !== ''
+  const hasGuardedStart = input.guardedStart === true
+  // Containers request the guard by a CDI device or, with guarded start, by a marker in the command.
+  const usesGuardDevice = requiresGuard && !hasGuardedStart
+  // With a volume, `planPersistentVolume` has already made this check.
+  if (usesGuardDevice && !volume)
+    refuseCdiVariable({ ...parsed, pod: edited }, { configOf, refuse })
+  const withGuard = usesGuardDevice ? requestGuardDevice(withVolume) : withVolume
 
   const eigenxToml = input.files['eigenx.toml'] ?? ''
   const pod = hasSidecar ? addHelper(withGuard, helperImage, eigenxToml) : withGuard
@@ -63,13 +66,14 @@ export function rewritePod(parsed: Manifest, input: ToolkitInput, refuse: Refuse
 
   const manifest = { ...parsed, pod }
   const unmarked = resolveContainers(manifest, input, refuse)
+  // A marker at this point means that the manifest was already prepared.
   for (const container of unmarked) refuseMarked(container, refuse)
 
   // Guarded start puts a marker before each command, so the containers are resolved again.
-  const start = isMarked
+  const start = hasGuardedStart
     ? planGuardedStart(manifest, unmarked, configOf, refuse, input.secretOf, input.isTemplate)
     : undefined
-  // Refusals are about the manifest as it was written.
+  // The second pass ignores refusals: the first has reported those of the manifest as written.
   const containers = start
     ? resolveContainers({ ...parsed, pod: start.pod }, input, () => {})
     : unmarked
@@ -89,8 +93,8 @@ export function rewritePod(parsed: Manifest, input: ToolkitInput, refuse: Refuse
     containers,
     app,
     hasSidecar,
-    isGuarded,
-    isMarked,
+    usesGuardDevice,
+    hasGuardedStart,
   }
 }
 
@@ -99,7 +103,8 @@ function resolveContainers(
   input: ToolkitInput,
   refuse: Refuse,
 ): PreparedContainer[] {
-  // With a report device, an unlisted container could attest, and so get the app key by itself.
+  // Containers must not reach a cloud's TPM. Nor, if `helperAccess` lists who may use the helper, a
+  // report device: an unlisted container could attest, and so get the app key by itself.
   const guardsTpm =
     namedPlatform(input.files)?.cloudTpm !== undefined || input.helperAccess !== undefined
 

@@ -54,7 +54,7 @@ export function planServedClaim(
 
   const plan = planOneWriter(manifest, claim, { path, refuse, server: name })
   const source = claimName === undefined ? { template: asRecord(object?.value) } : { claimName }
-  const disk = { bytes, source, apart: separate(claim) }
+  const disk = { bytes, source, separation: separate(claim) }
   const probed = allContainers(plan.pod).filter(
     ({ livenessProbe, volumeMounts }) =>
       livenessProbe !== undefined && volumeMounts?.some((mount) => mount.name === claim.volume),

@@ -12,7 +12,13 @@
  */
 
 import { finding, quote } from '../findings.ts'
-import { isBelow, type Links, POD_FILES, SERVICE_ACCOUNT, USUAL_LINKS } from '../mount-path.ts'
+import {
+  createInsideTest,
+  type Links,
+  POD_FILES,
+  SERVICE_ACCOUNT,
+  USUAL_LINKS,
+} from '../mount-path.ts'
 import type { Finding } from '../types.ts'
 import type { ImageConfig } from './container.ts'
 import { linksOf } from './mount-checks.ts'
@@ -132,40 +138,43 @@ export function reportUnknownSubPaths(pod: Pod, files: VolumeFiles): Finding[] {
 
 type SplitContext = {
   files: VolumeFiles
+  /** The guest has a KBS, so kata-agent unseals files in copied folders. */
   opensSealed: boolean
+  /** With guarded start: whether, and how, the guard writes a mount's files itself. */
   pin: PinMount | undefined
   configOf: (container: PodContainer) => ImageConfig | undefined
 }
 
 /**
  * Finds a mount that kata-agent cannot make inside this read-only folder. The agent opens a file's
- * mount point for writing (`mount_from`). The guard creates a folder's mount point only if the paths
- * nest as text, and Kubernetes spells the token's path.
+ * mount point for writing (`mount_from`).
  */
-function findBlocked(
+function findBlockedMountPoint(
   pod: Pod,
   container: PodContainer,
   folder: VolumeMount,
   { files, pin, configOf }: SplitContext,
 ): string | undefined {
   const links = linksOf(configOf(container))
-  const isInside = isBelow([folder.mountPath], links)
+  const isInside = createInsideTest([folder.mountPath], links)
   const file = container.volumeMounts?.find(
     (mount) =>
       mount.subPath !== undefined &&
       isInside(mount.mountPath) &&
       files.get(mount.name)?.some((entry) => entry === UNKNOWN || entry.path === partOf(mount)),
   )
-  if (file !== undefined || !pin?.(folder)) return file?.mountPath
-  const hasToken =
-    pod.automountServiceAccountToken !== false && !isWithin(SERVICE_ACCOUNT, folder.mountPath)
-  return [
-    ...POD_FILES.filter((path) => isWithin(path, '/etc')),
-    ...(hasToken ? [SERVICE_ACCOUNT] : []),
-  ].find(isInside)
+  if (file !== undefined) return file.mountPath
+  if (!pin?.(folder)) return undefined
+
+  // A pinned folder can also block the mounts that Kubernetes adds. The guard creates the token's
+  // mount point only if its path begins with the folder's as text, and not through a link.
+  const addedMounts = POD_FILES.filter((path) => isWithin(path, '/etc'))
+  const hasToken = pod.automountServiceAccountToken !== false
+  if (hasToken && !isWithin(SERVICE_ACCOUNT, folder.mountPath)) addedMounts.push(SERVICE_ACCOUNT)
+  return addedMounts.find(isInside)
 }
 
-/** Replaces the mount of a folder with a mount for each of its files, where that is needed. */
+/** Replaces the mount of a folder with a mount for each of its files, for the reasons at the top. */
 export function splitFiles(
   pod: Pod,
   context: SplitContext,
@@ -177,27 +186,33 @@ export function splitFiles(
 
   return mapMounts(pod, (container, mount) => {
     const volume = volumes.get(mount.name)
+    // kata-agent unseals nothing in a memory volume, or in the service account's token.
     if (volume === undefined || isInMemory(volume) || isToken(mount, volumes)) return [mount]
+    // An emptyDir on disk has no known files to mount one by one.
     if (opensSealed && isScratch(volume)) refuse('sealed-in-volume', `spec.volumes.${volume.name}`)
     if (!isFiles(volume)) return [mount]
 
+    // The mount's subPath, or `/` for the whole volume.
     const part = partOf(mount)
     const mountedFiles = (files.get(mount.name) ?? []).filter(({ path }) => isWithin(path, part))
     const isSingleFile = part !== '/' && mountedFiles.every(({ path }) => path === part)
     if (isSingleFile) return [mount]
 
-    const blockedPath = findBlocked(pod, container, mount, context)
+    const blockedPath = findBlockedMountPoint(pod, container, mount, context)
+    // Is an emptyDir mounted inside? Operators see no image, so the links that they assume count too.
     const hasScratch = [linksOf(configOf(container)), USUAL_LINKS].some((links) =>
       holdsScratch(mount.mountPath, container, volumes, links),
     )
     const needsSplit = opensSealed || hasScratch || blockedPath !== undefined
     if (!needsSplit) return [mount]
 
-    const isListable = mountedFiles.every(({ path }) => COPY_NAME.test(lastStep(path)))
-    if (!isListable || mountedFiles.length > MAX_MOUNTS) {
+    // The rules admit only some file names, and an `UNKNOWN` file has none.
+    const hasUsableNames = mountedFiles.every(({ path }) => COPY_NAME.test(lastStep(path)))
+    if (!hasUsableNames || mountedFiles.length > MAX_MOUNTS) {
       if (opensSealed) refuse('sealed-in-folder', `spec.volumes.${volume.name}`)
       else if (blockedPath !== undefined)
         refuse('mount-point-read-only', pathOf(container, mount), quote(blockedPath))
+      // `checkLayout` refuses the third case, an emptyDir inside the folder.
       return [mount]
     }
 
@@ -234,7 +249,7 @@ function mountEachFile(
   }))
 
   // A mount deeper in the folder hides the files at its place.
-  const isDeeper = isBelow([folder.mountPath])
+  const isDeeper = createInsideTest([folder.mountPath])
   const deeper = (container.volumeMounts ?? []).filter(({ mountPath }) => isDeeper(mountPath))
   return fileMounts.filter(
     (file) => !deeper.some(({ mountPath }) => isWithin(file.mountPath, clean(mountPath))),
@@ -247,7 +262,7 @@ function holdsScratch(
   volumes: ReadonlyMap<string, Volume>,
   links: Links,
 ): boolean {
-  const isInside = isBelow([folder], links)
+  const isInside = createInsideTest([folder], links)
   return volumeMounts.some(({ name, mountPath }) => {
     const volume = volumes.get(name)
     return volume !== undefined && isScratch(volume) && isInside(mountPath)

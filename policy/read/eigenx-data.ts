@@ -26,7 +26,7 @@ import {
 import { isSha256Digest, parseImageReference, qualifyImage } from '../image.ts'
 import type { JsonObject, JsonValue } from '../json.ts'
 import {
-  isBelow,
+  createInsideTest,
   isUnmountable,
   MAX_PATH,
   POD_FILES,
@@ -253,6 +253,7 @@ type Mount = { path: string; destination: string; kind: JsonValue | undefined }
 
 const isVolumeKind = (kind: Mount['kind']): boolean => kind === 'scratch' || kind === 'persistent'
 
+/** Reports each mount, then each volume that lies inside a folder that the host fills. */
 function readMounts(value: JsonValue | undefined, path: string, findings: FindingSink): void {
   const mounts = readList(value, path, findings).flatMap(
     (item, index) => readMount(item, `${path}[${index}]`, findings) ?? [],
@@ -263,11 +264,15 @@ function readMounts(value: JsonValue | undefined, path: string, findings: Findin
   const volumes = mounts.filter(({ kind }) => isVolumeKind(kind))
 
   // The host can replace an entry of its folder, and Linux then detaches what was mounted there.
-  const isInHostFolder = isBelow([...hostFolders, ...POD_FILES])
+  // The host can also mount a folder in place of one of `POD_FILES`, such as /etc/hosts.
+  const isInHostFolder = createInsideTest([...hostFolders, ...POD_FILES])
+
+  // A path with `..`, or one too long to walk, could lead anywhere. Then the layout is unknown, so
+  // every volume counts as inside a host folder.
   const destinations = [...hostFolders, ...volumes.map(({ destination }) => destination)]
-  const isAmbiguous = hostFolders.length > 0 && destinations.some(isUnmountable)
+  const isLayoutUnknown = hostFolders.length > 0 && destinations.some(isUnmountable)
   for (const volume of volumes)
-    if (isAmbiguous || isInHostFolder(volume.destination))
+    if (isLayoutUnknown || isInHostFolder(volume.destination))
       findings.push(finding('VOLUME_IN_HOST_FOLDER', volume.path, quote(volume.destination)))
 }
 

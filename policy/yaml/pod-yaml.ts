@@ -64,12 +64,14 @@ export type YamlDocument = {
  */
 export function readYaml(given: string, refuse: Refuse): YamlDocument[] {
   if (given.length > MAX_YAML_CHARACTERS) throw tooLarge('characters', MAX_YAML_CHARACTERS)
+  // Drop a byte order mark, and end every line with LF.
   const text = given.replace(/^\ufeff/, '').replace(/\r\n?/g, '\n')
   const limits = { budget: { expansion: MAX_ALIAS_EXPANSION }, countToken: createTokenCounter() }
 
   const documents: YamlDocument[] = []
   let leadingComments = ''
   for (const part of splitAtSeparators(text)) {
+    // Each part costs a token, so that the limit also bounds a file of empty documents.
     limits.countToken()
     if (CONTENT_LINE.test(part.source)) {
       documents.push(readDocument(part, leadingComments, limits, refuse))
@@ -87,11 +89,11 @@ type Limits = Pick<TreeContext, 'budget'> & { countToken: () => void }
 
 function createTokenCounter(): () => void {
   let tokens = 0
-  const fitting = Math.floor(getHeapStatistics().heap_size_limit / BYTES_PER_TOKEN)
+  const maxForHeap = Math.floor(getHeapStatistics().heap_size_limit / BYTES_PER_TOKEN)
   return (): void => {
     if (++tokens > MAX_YAML_TOKENS) throw tooLarge('tokens', MAX_YAML_TOKENS)
-    if (tokens > fitting)
-      throw tooLarge('tokens, the limit for this size of heap (--max-old-space-size)', fitting)
+    if (tokens > maxForHeap)
+      throw tooLarge('tokens, the limit for this size of heap (--max-old-space-size)', maxForHeap)
   }
 }
 
@@ -102,7 +104,7 @@ function* splitAtSeparators(text: string): Generator<Part> {
   let firstLine = 1
   let start = 0
   for (const written of text.split(SEPARATOR)) {
-    // Joined files may each have a byte order mark. Kubernetes ends the last line, too.
+    // Joined files may each have a byte order mark. Like Kubernetes, add a missing last line end.
     const source = written.replace(/^(\n?)\ufeff/, '$1').replace(/(?<!\n)$/, '\n')
     const hasByteOrderMark = /^\n?\ufeff/.test(written)
     const offset = hasByteOrderMark ? start + 1 : start
@@ -126,9 +128,11 @@ function readDocument(
     budget,
     onOverride: (key, offset) => overrides.push({ key, line: positionOf(offset).line }),
     refuse: (why, offset, givenCause) => {
+      // An error at the added line end must not point past the part.
       const { line, column } = positionOf(Math.min(offset, part.length))
-      const [written = ''] = source.slice(offset - column + 1).split('\n', 1)
-      const cause = NO_BREAK_SPACE.test(written) ? 'The line has a no-break space' : givenCause
+      const lineStart = offset - column + 1
+      const [lineText = ''] = source.slice(lineStart).split('\n', 1)
+      const cause = NO_BREAK_SPACE.test(lineText) ? 'The line has a no-break space' : givenCause
       return refuse(why, [`line ${line}, column ${column}`, cause].filter(Boolean).join('. '))
     },
   }
@@ -144,7 +148,8 @@ function readDocument(
     mayBeFolded: FOLDED_HEADER.test(source),
     lineOf: (path) => positionOf(findOffset(tree, path)).line,
     write: (changes) => {
-      const all = [...changes, ...withoutServerFields(tree.value)]
+      const all = [...changes, ...listServerFieldRemovals(tree.value)]
+      // Unchanged text loses only a blank first line, such as the rest of the `---` line.
       if (all.length === 0) return leadingComments + source.replace(/^[ \t]*\n/, '')
       const value = all.reduce((changed, [path, to]) => setIn(changed, path, to), tree.value)
       return leadingComments + writeYaml(value, tree, syntax)
@@ -168,6 +173,7 @@ function createPositions(
   }
 }
 
+/** @param place - The key or list item that led to `tree`. It is the result if the path ends here. */
 function findOffset(tree: YamlTree, [step, ...rest]: readonly string[], place = tree): number {
   const { entries, items } = tree
   const entry = step === undefined ? undefined : entries?.get(step)
@@ -177,7 +183,8 @@ function findOffset(tree: YamlTree, [step, ...rest]: readonly string[], place = 
   return findOffset(next, rest, entry?.key ?? next)
 }
 
-function withoutServerFields(value: unknown): Change[] {
+/** For the document's own object and, in a List, for each item. */
+function listServerFieldRemovals(value: unknown): Change[] {
   const { items } = Object(value)
   const objects: [string[], unknown][] = Array.isArray(items)
     ? items.map((item: unknown, index) => [['items', String(index)], item])

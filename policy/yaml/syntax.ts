@@ -88,30 +88,34 @@ function offsetOf(source: unknown): number {
   return Number(Object(first).offset ?? first)
 }
 
+/** Feeds the parser lexeme by lexeme, to check limits and refuse what Go would read differently. */
 function* parseTokens(text: string, { refuse, countToken }: SyntaxContext): Generator<CST.Token> {
   const parser = new Parser()
+  const isInBrackets = () => parser.stack.some(({ type }) => type === 'flow-collection')
   let previous = ''
   for (const lexeme of new GoLexer().lex(text)) {
     const { offset } = parser
-    // The lexer announces a plain or block scalar with a mark, which is not in the text.
-    const isText = previous === CST.SCALAR
-    const isMark = !isText && [CST.SCALAR, CST.DOCUMENT, CST.FLOW_END].includes(lexeme)
+    // Marks are the lexer's own signals, and are not in the file. CST.SCALAR announces that the next
+    // lexeme is unquoted text: a plain or block scalar.
+    const isUnquotedText = previous === CST.SCALAR
+    const isMark = !isUnquotedText && [CST.SCALAR, CST.DOCUMENT, CST.FLOW_END].includes(lexeme)
     if (!isMark) {
       countToken()
-      const index = findUnescaped(lexeme, isText)
+      const index = findUnescaped(lexeme, isUnquotedText)
       if (index >= 0) throw refuse('malformed', offset + index, describeCharacter(lexeme, index))
     }
 
     // To Go, `[a:, b]` holds the text "a:", `[!a, b]` one item, and `[?a]` a map.
-    const touchesDelimiter = !isText && FLOW_DELIMITER.test(text.charAt(offset + lexeme.length))
-    const isAmbiguous = isText
+    const isBeforeDelimiter =
+      !isUnquotedText && FLOW_DELIMITER.test(text.charAt(offset + lexeme.length))
+    const differsInBrackets = isUnquotedText
       ? lexeme.startsWith('?')
-      : touchesDelimiter && isTagOrPlainColon(lexeme, text.charAt(offset - 1))
-    if (isAmbiguous && parser.stack.some(({ type }) => type === 'flow-collection'))
+      : isBeforeDelimiter && isTagOrPlainColon(lexeme, text.charAt(offset - 1))
+    if (differsInBrackets && isInBrackets())
       throw refuse('malformed', offset, 'In brackets, quote this text or add a space')
 
     // The dash of `[cat, -]` is text, so it gets the mark of a scalar.
-    const markTokens = touchesDelimiter && lexeme === '-' ? parser.next(CST.SCALAR) : []
+    const markTokens = isBeforeDelimiter && lexeme === '-' ? parser.next(CST.SCALAR) : []
     for (const token of [...markTokens, ...parser.next(lexeme)]) {
       if (token.type === 'error') throw refuse('malformed', token.offset, UNEXPECTED)
       yield token
@@ -124,8 +128,8 @@ function* parseTokens(text: string, { refuse, countToken }: SyntaxContext): Gene
 }
 
 /** @returns The index of the first character that needs an escape, or -1. */
-function findUnescaped(lexeme: string, isText: boolean): number {
-  const isQuoted = !isText && /^["']/.test(lexeme)
+function findUnescaped(lexeme: string, isUnquotedText: boolean): number {
+  const isQuoted = !isUnquotedText && /^["']/.test(lexeme)
   const checked = isQuoted ? lexeme.replace(KEPT_IN_QUOTES, ' ') : lexeme
   return checked.search(NEEDS_ESCAPE)
 }

@@ -65,8 +65,8 @@ export function buildTree(
 
 type Builder = TreeContext & {
   document: string
-  /** `undefined` while the anchored value is being read. */
-  anchors: Map<string, YamlTree | undefined>
+  /** An anchor is 'unfinished' while its value is being read, so an alias to it is circular. */
+  anchors: Map<string, YamlTree | 'unfinished'>
 }
 
 function build(builder: Builder, node: ParsedNode | null): YamlTree {
@@ -77,7 +77,7 @@ function build(builder: Builder, node: ParsedNode | null): YamlTree {
   const { anchor } = node
   if (anchor !== undefined) {
     if (/[^\w-]/.test(anchor)) throw malformed(builder, node, 'Quote text that starts with &')
-    anchors.set(anchor, undefined)
+    anchors.set(anchor, 'unfinished')
   }
 
   let tree: YamlTree
@@ -86,20 +86,20 @@ function build(builder: Builder, node: ParsedNode | null): YamlTree {
   else tree = buildScalar(builder, node)
   if (tree.depth >= MAX_YAML_DEPTH) throw refuse('nested', node.range[0])
 
-  // A nested anchor of the same name comes later in the text, so it wins.
-  if (anchor !== undefined && anchors.get(anchor) === undefined) anchors.set(anchor, tree)
+  // In `&a [&a 1]`, the inner anchor has finished by now. It comes later in the text, so it stays.
+  if (anchor !== undefined && anchors.get(anchor) === 'unfinished') anchors.set(anchor, tree)
   return tree
 }
 
 function resolveAlias(builder: Builder, node: Alias.Parsed): YamlTree {
   const { anchors, budget, refuse } = builder
-  if (!anchors.has(node.source))
-    throw malformed(builder, node, 'No anchor has that name; quote text that starts with *')
-
   const target = anchors.get(node.source)
-  const isCircular = target === undefined
-  budget.expansion -= target?.size ?? 0
-  if (isCircular || budget.expansion < 0) throw refuse('anchors', node.range[0])
+  if (target === undefined)
+    throw malformed(builder, node, 'No anchor has that name; quote text that starts with *')
+  if (target === 'unfinished') throw refuse('anchors', node.range[0])
+
+  budget.expansion -= target.size
+  if (budget.expansion < 0) throw refuse('anchors', node.range[0])
   return target
 }
 
@@ -118,13 +118,14 @@ function buildList(builder: Builder, node: ParsedNode & { items: unknown[] }): Y
 
 function buildMap(builder: Builder, node: YAMLMap.Parsed): YamlTree {
   const entries = new Map<string, YamlEntry>()
-  // Without the merged names: to replace one of those is no override.
+  // Only a key that is written twice is reported. Replacing a key that `<<` merged in is normal.
   const writtenNames = new Set<string>()
 
   for (const pair of node.items) {
     const key = build(builder, pair.key)
     const tree = build(builder, pair.value)
 
+    // `<<: *base` or `<<: [*a, *b]` copies other maps' entries. A quoted or tagged `<<` is a normal key.
     const isMerge =
       isScalar(pair.key) && pair.key.type === 'PLAIN' && key.value === '<<' && !pair.key.tag
     if (isMerge) {
@@ -166,6 +167,7 @@ function nameOfKey(builder: Builder, { node, value }: YamlTree, place: ParsedNod
     throw malformed(builder, place, 'A key must be text; render {{ templates }} first')
   if (typeof value !== 'number') return String(value)
 
+  // Beyond Go's int64.
   if (value >= 2 ** 63)
     throw malformed(builder, place, 'A key that is so large a number needs quotes')
   return nameOfNumber(node.source, value)
@@ -178,6 +180,7 @@ function putEntry(
   entry: YamlEntry,
 ): void {
   const earlier = entries.get(name)
+  // `1` and `"1"` are two keys in YAML, but one in JSON.
   if (earlier !== undefined && typeof earlier.key.value !== typeof entry.key.value)
     throw malformed(builder, entry.key.node, 'The key is there twice, once as text and once not')
   entries.set(name, entry)

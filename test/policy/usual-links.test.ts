@@ -1,6 +1,11 @@
 import fc from 'fast-check'
 import { expect } from 'vitest'
-import { findMisnested, isBelow, type Links, USUAL_LINKS } from '../../policy/mount-path.ts'
+import {
+  findMisnested,
+  createInsideTest,
+  type Links,
+  USUAL_LINKS,
+} from '../../policy/mount-path.ts'
 import { testProperty } from '../kit/property.ts'
 
 const path = fc
@@ -12,6 +17,6 @@ testProperty([fc.array(path, { minLength: 2, maxLength: 4 })], { numRuns: 500 })
   'the short walk through the usual links agrees with the whole walk',
   (paths) => {
     expect(findMisnested(paths, paths)).toEqual(findMisnested(paths, paths, walked))
-    expect(paths.map(isBelow(paths))).toEqual(paths.map(isBelow(paths, walked)))
+    expect(paths.map(createInsideTest(paths))).toEqual(paths.map(createInsideTest(paths, walked)))
   },
 )
