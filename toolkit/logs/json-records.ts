@@ -22,6 +22,7 @@ type Frame = JsonRecord & {
   name: string
   /** The key whose value comes next. */
   key: string | undefined
+  /** How many values it has so far, which is the index of the next one. */
   items: number
   /** CloudWatch Logs Insights writes each field as `{ "field": NAME, "value": VALUE }`. */
   field: string | undefined
@@ -39,7 +40,9 @@ export function createJsonScanner(emit: (record: JsonRecord) => void): JsonScann
   const frames: Frame[] = []
   /** Azure Monitor names the `columns` once, and then lists `rows` of values. */
   let columns: string[] = []
+  /** A token that the end of the last segment may have cut. */
   let carried = ''
+  /** The size of the encrypted lines in all open frames. */
   let heldBytes = 0
 
   function emitFrame(frame: Frame): void {
@@ -62,9 +65,13 @@ export function createJsonScanner(emit: (record: JsonRecord) => void): JsonScann
   }
 
   function close(): void {
-    const [frame, parent] = [frames.pop(), frames.at(-1)]
+    const frame = frames.pop()
     if (frame === undefined) return
-    if (parent !== undefined && (!parent.isArray || frame.field !== undefined)) {
+
+    // An item of an array is a record of its own, unless it is one of CloudWatch's fields.
+    const parent = frames.at(-1)
+    const isPartOfParent = parent !== undefined && (!parent.isArray || frame.field !== undefined)
+    if (isPartOfParent) {
       mergeOrigin(parent.origin, frame.origin)
       parent.texts = parent.texts.concat(frame.texts)
     } else if (frame.texts.length > 0 || frame.origin.message) {
@@ -73,29 +80,37 @@ export function createJsonScanner(emit: (record: JsonRecord) => void): JsonScann
     }
   }
 
-  function nameNext({ isArray, name, key, field, items }: Frame, value: string): string {
+  function fieldNameOf({ isArray, name, key, field, items }: Frame, value: string): string {
     if (!isArray) return key === 'value' && field !== undefined ? field : `${name}.${key}`
     const list = frames.at(-2)?.name
     if (list === 'rows') return columns[items] ?? ''
+    // Loki writes `"values": [[TIME, LINE], …]`.
     if (list === 'values' && items === 1) return 'line'
     return name === '' && isTime(value) ? 'time' : name
   }
 
+  /** A value is an encrypted line, the name of later values, or a fact about the record's origin. */
   function addValue(frame: Frame, value: string): void {
-    const { key, items } = frame
+    const namesCloudWatchField = frame.key === 'field' && frame.items === 0
+    const namesAzureColumn = frame.key === 'name' && frames.at(-2)?.name === 'columns'
     if (value.includes(LINE_MARKER)) {
       frame.texts.push(value)
       heldBytes += value.length
-    } else if (key === 'field' && items === 0) frame.field = value
-    else if (key === 'name' && frames.at(-2)?.name === 'columns') {
+    } else if (namesCloudWatchField) frame.field = value
+    else if (namesAzureColumn) {
       if (columns.length < MAX_COLUMNS) columns.push(value.slice(0, 64))
-    } else addField(frame.origin, nameNext(frame, value), value)
+    } else addField(frame.origin, fieldNameOf(frame, value), value)
+
+    // To bound memory, emit the lines early, with as much of their origin as is known.
     if (heldBytes < MAX_LINE_BYTES) return
     for (const outer of frames) if (outer.texts.length > 0) emitFrame(outer)
     heldBytes = 0
   }
 
-  /** Applies a token to the innermost open object or array. @returns Whether JSON can have this token here. */
+  /**
+   * Applies a bracket, string or literal to the innermost open frame. Commas and colons are no tokens.
+   * @returns Whether JSON can have this token here.
+   */
   function take(token: string): boolean {
     const frame = frames.at(-1)
     if (token === '}' || token === ']') {

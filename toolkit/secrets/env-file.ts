@@ -52,10 +52,11 @@ export function parseEnvFile(
       refusal: (cause) => configInvalid(path, `${place}: ${cause}`),
     }
 
+    // `head` is `NAME=` or `export NAME=`. Any other line gets an empty name, which `checkName` refuses.
     const [head = '', name = ''] = ASSIGNMENT.exec(line) ?? []
     const valueStart = line.slice(head.length).trimStart()
     const isNewName = name !== '' && !known.has(name)
-    if (isNewName) reportKeyAsName(rateAssignment(name, valueStart, lines, index), report)
+    if (isNewName) reportPastedKey(rateAssignment(name, valueStart, lines, index), report)
     checkName(name, report)
 
     // A quoted value may continue on the following lines.
@@ -77,7 +78,7 @@ export function parseEnvFile(
 }
 
 /** The last line of a pasted base64 key looks like `NAME=`, and names are public. */
-function reportKeyAsName(rating: EmptyName, { warn, refusal }: Reporter): void {
+function reportPastedKey(rating: EmptyName, { warn, refusal }: Reporter): void {
   if (rating === 'unknown') throw refusal(MAYBE_KEY)
   if (rating === 'unsure') warn(MAYBE_KEY)
 }
@@ -92,6 +93,7 @@ function checkName(name: string, { refusal }: Reporter): void {
 
 function parseValue(written: string, { refusal }: Reporter): string {
   if (/[\u2028\u2029]/.test(written)) throw refusal('a Unicode line separator in the value')
+  // Parsed under the stand-in name `value`. Any other name means that dotenv saw a second assignment.
   const { value, ...others } = dotenv.parse(`value=${written}`)
   if (value === undefined || Object.keys(others).length > 0) throw refusal('expected NAME=value')
   return value
@@ -101,6 +103,7 @@ function parseValue(written: string, { refusal }: Reporter): string {
 type Statement = { line: string; name: string; written: string; value: string }
 
 function warnOfMisreading({ line, name, written, value }: Statement, { warn }: Reporter): void {
+  // As in `PASSWORD=abc#def`, but not in `PORT=80 # web`.
   const hasHashWithoutSpace = /^(?:[^#]*[^\s#])?#/.test(line.slice(line.indexOf('=') + 1))
   if (!QUOTED.test(written) && hasHashWithoutSpace)
     warn(`# starts a comment; quote the value of ${name} if it contains #`)
@@ -112,7 +115,11 @@ function warnOfMisreading({ line, name, written, value }: Statement, { warn }: R
     )
 }
 
-/** Whether the line at `index` may be a key instead of a variable. @param rest - What follows `name=`. */
+/**
+ * Whether the line at `index` is a variable (`name`), looks like a pasted key (`unknown`), or may be
+ * either (`unsure`).
+ * @param rest - What follows `name=`.
+ */
 export function rateAssignment(
   name: string,
   rest: string,
@@ -141,13 +148,14 @@ function hasAmbiguousEscape(written: string, value: string): boolean {
 
 /** The lines of a quoted value; `undefined` if it never ends, or text follows the closing quote. */
 function quotedLines(start: string, lines: readonly string[], first: number): string[] | undefined {
-  const closing = new RegExp(`(?<!\\\\)${start[0]}`)
+  const unescapedQuote = new RegExp(`(?<!\\\\)${start[0]}`)
   for (let last = first; last < lines.length; last++) {
     const line = last === first ? start.slice(1) : (lines[last] ?? '')
-    const end = line.search(closing)
+    const end = line.search(unescapedQuote)
     if (end < 0) continue
     if (BLANK_OR_COMMENT.test(line.slice(end + 1)))
       return [start, ...lines.slice(first + 1, last + 1)]
+    // Text follows the quote. On a later line, that quote may open another variable's value.
     if (last === first) return undefined
     break
   }

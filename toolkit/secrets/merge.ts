@@ -106,7 +106,7 @@ const summarise = (content: VaultContent, ciphertext: string): SecretsSummary =>
 function chooseTarget(pair: Pair): IndexedVault {
   const [first, second] = pair
   const isSame = isDeepStrictEqual(first.index.target, second.index.target)
-  const side = isSame ? first : findNewer(pair, TARGET)
+  const side = isSame ? first : findSuccessor(pair, TARGET)
   if (side !== undefined) return side
   throw cannotMerge('are sealed to different apps or key generations')
 }
@@ -130,11 +130,12 @@ function mergeSecrets(
   const removed = new Map<string, string>()
   for (const name of names) {
     const side = chooseSide(pair, name)
-    const state = stateOf(side, name)
+    const stored = findStored(side, name)
+    // A version without a value records a removal.
     const version = versionOf(side, name)
-    if (state !== undefined) {
-      values.set(state.entry, state.value)
-      versions.set(state.entry, version ?? FIRST_VERSION)
+    if (stored !== undefined) {
+      values.set(stored.entry, stored.value)
+      versions.set(stored.entry, version ?? FIRST_VERSION)
     } else if (version !== undefined) removed.set(name, version)
   }
 
@@ -153,10 +154,11 @@ function mergeSecrets(
 function mergeReferences(pair: Pair, names: readonly string[]): VaultContent['references'] {
   const references = new Map(pair.flatMap(({ content }) => Object.entries(content.references)))
   for (const name of names) {
-    const newer = findNewer(pair, name)
+    const newer = findSuccessor(pair, name)
     // A secret without this reference is app-only, so the older side must not bring it back.
-    const plugin = referenceKey(name, 'eigenx')
-    if (newer && !Object.hasOwn(newer.content.references, plugin)) references.delete(plugin)
+    const eigenxReference = referenceKey(name, 'eigenx')
+    if (newer && !Object.hasOwn(newer.content.references, eigenxReference))
+      references.delete(eigenxReference)
   }
   return Object.fromEntries(references)
 }
@@ -164,6 +166,7 @@ function mergeReferences(pair: Pair, names: readonly string[]): VaultContent['re
 function mergeLineage(pair: Pair, names: readonly string[], target: VaultIndex['target']): Lineage {
   const chosenVersion = (name: string): string | undefined =>
     versionOf(chooseSide(pair, name), name)
+  // The target (the app and key generation to seal to) has versions like a secret.
   const earlier = new Map<string, string[]>()
   for (const name of [...names, TARGET])
     earlier.set(name, replacedVersions(pair, name, chosenVersion(name)))
@@ -181,25 +184,26 @@ function isConflict(pair: Pair, name: string, target: VaultIndex['target']): boo
   const [first, second] = pair
   const side = chooseSide(pair, name)
   if (side.index.lineage.conflicts.includes(name)) return true
-  if (isDeepStrictEqual(stateOf(first, name), stateOf(second, name))) return false
+  if (isDeepStrictEqual(findStored(first, name), findStored(second, name))) return false
 
-  const haveBothChanged = findNewer(pair, name) === undefined
+  const haveBothChanged = findSuccessor(pair, name) === undefined
   // A mnemonic belongs to the key generation under which it was set.
   const isMisplaced = isMnemonicName(name) && !isDeepStrictEqual(side.index.target, target)
   return haveBothChanged || isMisplaced
 }
 
 const chooseSide = (pair: Pair, name: string): IndexedVault =>
-  findNewer(pair, name) ?? latestOf(pair, name)
+  findSuccessor(pair, name) ?? breakTie(pair, name)
 
-/** The side whose version of `name` replaced the other's. */
-function findNewer([first, second]: Pair, name: string): IndexedVault | undefined {
+/** The side whose version of `name` replaced the other's, if any. The first test that holds decides. */
+function findSuccessor([first, second]: Pair, name: string): IndexedVault | undefined {
   const tests = [
     (own: IndexedVault, other: IndexedVault): boolean =>
       earlierVersions(own.index.lineage, name).includes(versionOf(other, name) ?? ''),
     // Earlier versions of this tool record only the history of the whole vault.
     (own: IndexedVault, other: IndexedVault): boolean =>
       own.index.history.includes(other.index.summary.revision),
+    // The other side has no record of the secret.
     (own: IndexedVault, other: IndexedVault): boolean =>
       versionOf(own, name) !== undefined && versionOf(other, name) === undefined,
   ]
@@ -211,9 +215,10 @@ function findNewer([first, second]: Pair, name: string): IndexedVault | undefine
 }
 
 /** Between independent changes: a value before a removal, then the later one. */
-function latestOf([first, second]: Pair, name: string): IndexedVault {
-  const [a, b] = [stateOf(first, name), stateOf(second, name)]
-  if ((a === undefined) !== (b === undefined)) return a ? first : second
+function breakTie([first, second]: Pair, name: string): IndexedVault {
+  const isInFirst = findStored(first, name) !== undefined
+  const isInSecond = findStored(second, name) !== undefined
+  if (isInFirst !== isInSecond) return isInFirst ? first : second
   return byTime(versionOf(first, name) ?? '', versionOf(second, name) ?? '') < 0 ? second : first
 }
 
@@ -228,6 +233,7 @@ const replacedVersions = (pair: Pair, name: string, current: string | undefined)
       .filter((version) => version !== current),
   )
 
+/** The version of the secret's value, or else of its removal. */
 function versionOf({ index }: IndexedVault, name: string): string | undefined {
   const { lineage, summary } = index
   if (name === TARGET) return lineage.settings[name] ?? FIRST_VERSION
@@ -238,7 +244,8 @@ function versionOf({ index }: IndexedVault, name: string): string | undefined {
   )
 }
 
-function stateOf(
+/** A secret's entry is `NAME` or `eigenx/env/NAME`. @returns `undefined` if this side has no value. */
+function findStored(
   { content: { values } }: IndexedVault,
   name: string,
 ): { entry: string; value: string } | undefined {

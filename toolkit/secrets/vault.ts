@@ -162,6 +162,7 @@ export function nextIndex(before: OpenVault, change: Change): VaultIndex {
   const changed = listChangedSecrets(before, change)
   const isRetargeted = index !== undefined && !isDeepStrictEqual(index.target, target)
   const isSame = changed.size === 0 && !isRetargeted && isDeepStrictEqual(index?.keys, keys)
+  // References are not in the ciphertext, so they can change without sealing again.
   if (index && isSame && !change.needsRelease) return { ...index, references }
 
   // Called only to refuse an invalid mnemonic.
@@ -169,20 +170,19 @@ export function nextIndex(before: OpenVault, change: Change): VaultIndex {
   const sealed = sealTo(target, environmentOf(content))
 
   // Each changed secret gets a new version, and so does a changed target.
-  const earlier = index?.summary
   let lineage = index?.lineage ?? NO_LINEAGE
   if (isRetargeted) lineage = changeSetting(lineage, TARGET, now)
-  const next = changeSecrets(
-    { summary: earlier, lineage },
+  const versioned = changeSecrets(
+    { summary: index?.summary, lineage },
     { entries: Object.keys(values), changed, now },
   )
 
-  const origin = index?.base
   const summary = {
+    // Gives the fingerprints of the ciphertext and the mnemonic. Its time and versions are replaced.
     ...summariseUnindexed(content, Buffer.from(sealed).toString('hex')),
-    updatedAt: Math.max(now, earlier?.updatedAt ?? 0),
-    ...next.versions,
-    ...(origin && { base: origin.revision }),
+    updatedAt: Math.max(now, index?.summary.updatedAt ?? 0),
+    ...versioned.versions,
+    ...(index?.base && { base: index.base.revision }),
   }
   // The version of the mnemonic to which the user has consented.
   const wallet = change.choosesWallet ? versionsByName(summary).get(MNEMONIC) : undefined
@@ -197,8 +197,8 @@ export function nextIndex(before: OpenVault, change: Change): VaultIndex {
     summary,
     references,
     keys,
-    history: earlier ? [...(index?.history ?? []), earlier.revision].slice(-MAX_HISTORY) : [],
-    lineage: { ...next.lineage, ...(wallet !== undefined && { wallet }) },
+    history: index ? [...index.history, index.summary.revision].slice(-MAX_HISTORY) : [],
+    lineage: { ...versioned.lineage, ...(wallet !== undefined && { wallet }) },
   }
 }
 

@@ -67,7 +67,10 @@ export function formatInit({ folder, lock }: LockedApp): string {
   return `eigenx-tee init ${words.join(' ')}${usesDotenv(lock) ? ' --env-file FILE' : ''}`
 }
 
-/** @param sealed - Absent if the user cannot open the secrets. */
+/**
+ * Compares each source (a path as the lock file records it) with its entry (what is on disk now).
+ * @param sealed - Absent if the user cannot open the secrets.
+ */
 export async function compareSources(
   io: Io,
   app: LockedApp,
@@ -90,13 +93,14 @@ export async function compareSources(
   else if (fingerprint(text) === lock.fingerprint) result.unchanged.push(compose)
   else result.changed.push(compose)
 
-  const home = resolve(folder, lock.folder)
+  const composeFolder = resolve(folder, lock.folder)
   const variables = sealedDotenv(lock, sealed?.values ?? new Map())
   const lockedIds = new Set(lock.sources.map(({ id }) => id))
+  // The sources are sorted by id, so `conf` is in this list before the loop reaches `conf/app.ini`.
   const presentFolders: string[] = []
   for (const source of lock.sources.filter(({ id }) => id !== DOTENV)) {
     const { id, kind } = source
-    const path = pathOfId(home, id, variables)
+    const path = pathOfId(composeFolder, id, variables)
     const entry = path === undefined ? undefined : await readEntry(io, folder, path)
     // A path with a variable would show the variable's value.
     const name = path === undefined || hasVariable(id) ? id : fromHere(path)
@@ -112,27 +116,44 @@ export async function compareSources(
       continue
     }
 
-    // The lock file has no fingerprint of a private file, so only the sealed values show an edit.
-    if (kind === 'private' || kind === 'absent') {
-      const secrets = sealed && listEditedSecrets(lock, source, entry, sealed)
-      if (secrets === undefined) result.unread.push(name)
-      else if (secrets.length > 0) result.edited.push({ file: name, secrets })
-      continue
+    switch (kind) {
+      case 'public': {
+        const outcome = comparePublicFile(source, entry)
+        // Callers use `unchanged` as paths, which an id with a variable is not.
+        if (outcome !== 'unchanged' || !hasVariable(id)) result[outcome].push(name)
+        break
+      }
+      case 'private':
+      case 'absent': {
+        // The lock file has no fingerprint of a private file, so only the sealed values show an edit.
+        const secrets = sealed && listEditedSecrets(lock, source, entry, sealed)
+        if (secrets === undefined) result.unread.push(name)
+        else if (secrets.length > 0) result.edited.push({ file: name, secrets })
+        break
+      }
+      case 'folder':
+        // Its known files are sources of their own, so only new files count here.
+        if (entry.kind === 'folder') {
+          presentFolders.push(id)
+          const newNames = entry.names.filter((child) => !lockedIds.has(childId(id, child)))
+          for (const child of await listMountable(io, folder, path, newNames))
+            result.changed.push(join(name, child))
+        } else result.changed.push(name)
+        break
+      case 'data':
+        // A folder of the volume. Its local files never reach the pod, so they need not be readable.
+        if (!isFolder(entry)) result.changed.push(name)
+        else if (entry.kind === 'folder' && hasFiles(entry.names)) result.uncopied.push(name)
+        break
+      case 'empty':
+        if (entry.kind !== 'folder' || hasFiles(entry.names)) result.changed.push(name)
     }
-
-    if (kind === 'folder' && entry.kind === 'folder') {
-      presentFolders.push(id)
-      const newNames = entry.names.filter((child) => !lockedIds.has(childId(id, child)))
-      for (const child of await listMountable(io, folder, path, newNames))
-        result.changed.push(join(name, child))
-      continue
-    }
-
-    const outcome = compareWithLock(source, entry)
-    if (outcome !== undefined) result[outcome].push(name)
   }
   return result
 }
+
+const isFolder = (entry: Entry): boolean =>
+  entry.kind === 'folder' || (entry.kind === 'unreadable' && entry.isFolder)
 
 const hasVariable = (id: string): boolean => id.includes('${')
 
@@ -151,27 +172,18 @@ async function listMountable(
   return found
 }
 
-/** @returns The list of the comparison in which a source that is not private belongs, if any. */
-function compareWithLock(
+function comparePublicFile(
   source: Source,
   entry: Entry,
-): Exclude<keyof Comparison, 'edited'> | undefined {
-  if (!isAsLocked(source, entry))
-    return hasOtherLineEnds(source, entry) ? 'otherLineEnds' : 'changed'
-  if (source.kind === 'public' && !hasVariable(source.id)) return 'unchanged'
-  if (source.kind === 'data' && entry.kind === 'folder' && hasFiles(entry.names)) return 'uncopied'
-  return undefined
-}
+): 'unchanged' | 'otherLineEnds' | 'changed' {
+  const text = entry.kind === 'file' ? parseUtf8(entry.bytes) : undefined
+  if (text === undefined) return 'changed'
+  if (fingerprint(text) === source.fingerprint) return 'unchanged'
 
-function isAsLocked({ kind, fingerprint: locked }: Source, entry: Entry): boolean {
-  if (entry.kind === 'unreadable') return kind === 'data' && entry.isFolder
-  if (entry.kind === 'folder') return kind === 'empty' ? !hasFiles(entry.names) : kind !== 'public'
-  return entry.kind === 'file' && fingerprint(parseUtf8(entry.bytes) ?? '\0') === locked
-}
-
-function hasOtherLineEnds({ fingerprint: locked }: Source, entry: Entry): boolean {
-  const lines = entry.kind === 'file' ? parseUtf8(entry.bytes)?.split(/\r?\n/) : undefined
-  return ['\n', '\r\n'].some((end) => lines && fingerprint(lines.join(end)) === locked)
+  const lines = text.split(/\r?\n/)
+  const matchesWith = (lineEnd: string): boolean =>
+    fingerprint(lines.join(lineEnd)) === source.fingerprint
+  return matchesWith('\n') || matchesWith('\r\n') ? 'otherLineEnds' : 'changed'
 }
 
 /** @param cause - Why an import cannot convert. @throws UsageError */

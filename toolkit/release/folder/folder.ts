@@ -106,11 +106,11 @@ export async function readReleaseJson(io: Io, folder: string): Promise<ReleaseJs
   const path = join(folder, 'release.json')
   const text = await readIfThere(io, path, RELEASE_FILE, decodeGenerated)
   if (text === undefined) return undefined
-  const { data = FirstReleaseJson.safeParse(tryJson(text)).data, problem } = readJsonDocument(
-    ReleaseJson,
-    text,
-  )
+  const { data, problem } = readJsonDocument(ReleaseJson, text)
   if (data !== undefined) return data
+
+  const inFirstFormat = FirstReleaseJson.safeParse(tryJson(text)).data
+  if (inFirstFormat !== undefined) return inFirstFormat
   throw new UsageError(
     `${path} is not as it was written: ${problem}; repair it, since it may hold pins`,
   )
@@ -152,6 +152,7 @@ export async function readReleaseFolder(io: Io, folder: string): Promise<Release
   const { encryptedEnv } = secrets
   const content = { imageDigest, registry, publicEnv, encryptedEnv, containerPolicy: EMPTY_POLICY }
 
+  // Judge the folder's pod against its own release, as the operators will before they give it a key.
   const demand = releaseDemand({ app: config.appId, ...content })
   const verdict = judgePolicy({ initdata, demand, allowDigestOnly: false })
   await refuseKeylessRelease(io, folder, verdict, json)
@@ -196,11 +197,13 @@ async function refuseKeylessRelease(
     throw new UsageError(`${folder}: no pod of it would get a key. ${cause}`)
   }
 
-  // As `enforceRegistry` of the operators.
-  const hasOtherRepository = analysis?.containers.some(
-    ({ image }) =>
-      image?.digest === imageDigest && !['', registry].includes(repositoryOf(image.reference)),
-  )
+  // As `enforceRegistry` of the operators. Despite its name, `registry` is a repository, such as
+  // ghcr.io/org/app. A release or an image that names no repository ('') passes.
+  const hasOtherRepository = analysis?.containers.some(({ image }) => {
+    if (image?.digest !== imageDigest) return false
+    const repository = repositoryOf(image.reference)
+    return repository !== '' && repository !== registry
+  })
   if (registry !== '' && hasOtherRepository)
     throw new UsageError(
       `${folder}: no pod of it would get a key. "registry" in release.json is not the repository of the pod’s image: run "release prepare" again.`,

@@ -85,7 +85,7 @@ export async function draftFromCompose(given: Io, folder: string, app: ComposeAp
     imageFlags: result.imageFlags,
     settings: result.hasExecProbes ? { allow_exec_probes: true } : {},
     envFile: app.envFile ?? (hasDotenv ? dotenv : undefined),
-    write: async (unsaved, config) => {
+    writeFromCompose: async (unsaved, config) => {
       const files = { config, release: join(folder, 'release'), owner, json }
       await followCompose({ ...unsaved, readImage: io.readImage }, { ...files, setup, env })
     },

@@ -45,6 +45,8 @@ export function explainPod(
 ): Plan {
   if (changes.length === 0) return { content, changes }
 
+  // A release may pin the next pod's hash too, so a folder counts only if it has the release's own
+  // hash. Failing that, only what the release itself discloses counts.
   const before = current && (findOwnInitdata(current, known) ?? findInitdata(current, []))
   const after = findInitdata(content, known)
   const upgrade = { current, content, before, after }
@@ -55,7 +57,8 @@ export function explainPod(
 
   const oldValues = before ? listPlainValues(before, filesOf(current), accounts) : []
   const values = listPlainValues(after, filesOf(content), accounts)
-  const isOldSidecarKnown = before || recorded || !current
+  const isFirstRelease = current === undefined
+  const isOldSidecarKnown = isFirstRelease || before !== undefined || recorded !== undefined
   const lines = [
     ...explained.map((line) => explainProbe(line, after, values)),
     ...(isOldSidecarKnown ? compareSidecars(before, after, recorded) : []),
@@ -91,7 +94,7 @@ function explainLines(
 ): Change[] {
   const releases = current ? [current, content] : [content]
   const isGuarded = after !== undefined && readGuardTable(after.data) !== undefined
-  // The first name of a digest counts, so tags come first.
+  // Pairs of name and digest. The first name of a digest counts, so tags come first.
   const imageNames = [
     ...known.flatMap(({ tags = {} }) => Object.entries(tags)),
     ...[after, before]
@@ -101,14 +104,14 @@ function explainLines(
   ]
 
   return lines.map((line) => {
-    const { detail, ...bare } = line
+    const { detail, ...withoutDetail } = line
     if (line.subject === 'variable') return explainPublicEnv(line, releases, accounts)
     // With guarded start, containers get these secrets too.
-    if (line.subject === 'secret' && detail === 'app-only' && isGuarded) return bare
+    if (line.subject === 'secret' && detail === 'app-only' && isGuarded) return withoutDetail
     if (line.subject !== 'image') return line
 
     const [name] = imageNames.find(([, digest]) => digest === line.name) ?? []
-    return name ? { ...bare, detail: name } : line
+    return name ? { ...withoutDetail, detail: name } : line
   })
 }
 
@@ -143,6 +146,7 @@ function explainProbe(line: Change, { data }: Initdata, values: readonly PlainVa
   const [, position, quoted] = COMMAND_LINE.exec(line.detail ?? '') ?? []
   if (line.subject !== 'host' || quoted === undefined) return line
 
+  // The line counts containers from 1.
   const { name, exec = [] } = readPodPolicy(data)?.containers[Number(position) - 1] ?? {}
   const index = exec.findIndex((words) => quoteList(words) === quoted)
   const probe = values.find((value) => value.name === `${name}.exec[${index}]`)
@@ -180,8 +184,11 @@ function explainPublicEnv(
     .filter(([name]) => name === line.name && !name.startsWith('EIGENX_TEE_'))
     .map(([name, value]) => ({ value, credential: findCredential(name, value, accounts) }))
   if (values.length === 0) return line
-  const added = line.action === 'remove' ? undefined : values.at(-1)?.credential
-  return withValues({ ...line, ...(added && needs(added)) }, renderValues(values, Boolean(added)))
+  const newCredential = line.action === 'remove' ? undefined : values.at(-1)?.credential
+  return withValues(
+    { ...line, ...(newCredential && needs(newCredential)) },
+    renderValues(values, Boolean(newCredential)),
+  )
 }
 
 function compareValues(
@@ -196,8 +203,10 @@ function compareValues(
     const { subject, name, value, isSealed } = next
     const old = earlier.get(name)
     const isSame = old?.value === value
-    // Secrets have their own lines, so a first release need not repeat them.
-    if (isSealed ? isSame || before.length === 0 : isSame && !becomesPublic) return []
+    if (isSealed) {
+      // Secrets have their own lines, so a first release need not repeat them.
+      if (isSame || before.length === 0) return []
+    } else if (isSame && !becomesPublic) return []
 
     const values = old === undefined || isSame ? [next] : [old, next]
     const shows = [...(old?.settings ?? []), ...next.settings]

@@ -68,7 +68,7 @@ export function compareRestoredSecrets(
     ]
   const changes = compareEntries(old, next).map((change) => {
     if (change.action !== 'remove') return { ...change, detail: restored }
-    return isMnemonicName(change.name) ? needsRemoval(change) : change
+    return isMnemonicName(change.name) ? withRemovalFlag(change) : change
   })
   return [...changes, ...describeUnversioned(old, next), ...compareWallets(old, next)]
 }
@@ -82,7 +82,7 @@ export function compareFolderSecrets(
   const isSigned = teamOf(head) !== undefined
   // After a signed file, even a genuine unsigned one is a step back.
   const isDowngrade = isSigned && secrets.jwe !== undefined && secrets.team === undefined
-  const changes = compareClaims(head, content, secrets, isSigned)
+  const changes = compareByIndex(head, content, secrets, isSigned)
   if (secrets.isUnverified === true || isDowngrade)
     return [UNSIGNED, ...changes.filter(({ requires }) => requires !== undefined)]
   if (changes.length > 0) return changes
@@ -93,24 +93,28 @@ export function compareFolderSecrets(
 }
 
 /** The changes according to the folder's index. @param isSigned - The chain records a team. */
-function compareClaims(
+function compareByIndex(
   head: ReleaseContent,
   content: ReleaseContent,
   secrets: StoredSecrets,
   isSigned: boolean,
 ): Change[] {
   const { index, jwe } = secrets
-  const [old, next] = [summaryOf(head, index?.base), summaryOf(content)]
+  const old = summaryOf(head, index?.base)
+  const next = summaryOf(content)
+
   // Vaults without an index record no history, so between two of them only the user knows the order.
-  const predatesIndex = jwe !== undefined && (index === undefined || index.base !== undefined)
-  const isUnordered = predatesIndex && (old?.updatedAt ?? 0) <= 0
+  const folderPredatesIndex = jwe !== undefined && (index === undefined || index.base !== undefined)
+  const isChainUndated = (old?.updatedAt ?? 0) <= 0
+  const isUnordered = folderPredatesIndex && isChainUndated
 
   if (old === undefined || next === undefined) {
     // A ciphertext from `encrypt` is always a whole environment, and never has a listing.
     const isExternal = jwe === undefined && next === undefined
     const isUnlisted = Object.keys(old?.entries ?? {}).length === 0
     const losesNothing = isExternal && isUnlisted && !isSigned
-    return [incomparable(!isUnordered && !losesNothing)]
+    const needsFlag = !isUnordered && !losesNothing
+    return [incomparable(needsFlag)]
   }
 
   const isDescendant = index?.history.includes(old.revision) === true
@@ -122,13 +126,17 @@ function compareClaims(
     const { name, action } = change
     if (action !== 'remove') return change
     const { follows, isIntended } = relate(name)
+    // The name remains under another entry, as when a secret becomes app-only.
+    if (remaining.has(name)) return follows ? change : withRemovalFlag(change)
+
     // `secrets rm` has always left the reference behind.
     const wasRemoved =
       isIntended || (isUnordered && Object.hasOwn(secrets.listing?.references ?? {}, name))
-    return (remaining.has(name) ? follows : wasRemoved) ? change : needsRemoval(change)
+    return wasRemoved ? change : withRemovalFlag(change)
   })
   const unversioned = isDescendant ? [] : describeUnversioned(old, next)
 
+  // To replace an imported mnemonic, a later time is not enough: the folder must have seen that mnemonic.
   const isNewWalletIntended =
     (old.mnemonic === undefined ? relate(MNEMONIC).isIntended : relate(MNEMONIC).follows) &&
     isUnpublishedChoice(head, next, secrets)
@@ -140,6 +148,7 @@ function compareClaims(
   const changes = [...entries, ...unversioned, ...wallets]
   if (isUnordered) return changes
 
+  // A value that is not newer than the chain's would revert the secret.
   const written = entries.filter(({ action }) => action !== 'remove').map(({ name }) => name)
   const reverted = new Set([
     ...written.filter((name) => !relate(name).isIntended),
@@ -178,13 +187,17 @@ function relateByVersion(
   next: SecretsSummary,
   { index }: StoredSecrets,
 ): Relation {
-  const [theirs, own] = [old, next].map((summary) => versionsByName(summary).get(name))
-  if (index === undefined || own === undefined) return { follows: false, isIntended: false }
-  const isComparable = theirs !== FIRST_VERSION || haveSameBase(old, next)
-  const follows = isComparable && earlierVersions(index.lineage, name).includes(theirs ?? '')
+  const chainVersion = versionsByName(old).get(name)
+  const folderVersion = versionsByName(next).get(name)
+  if (index === undefined || folderVersion === undefined)
+    return { follows: false, isIntended: false }
+
+  // Every vault without an index uses FIRST_VERSION, so that version counts only with a common base.
+  const isComparable = chainVersion !== FIRST_VERSION || haveSameBase(old, next)
+  const follows = isComparable && earlierVersions(index.lineage, name).includes(chainVersion ?? '')
   // Without a record, the chain's vault may have dropped the secret at any time before `since`.
-  const theirTime = (theirs === undefined ? old.since : timeOf(theirs)) ?? old.updatedAt
-  return { follows, isIntended: follows || (timeOf(own) ?? index.createdAt) > theirTime }
+  const chainTime = (chainVersion === undefined ? old.since : timeOf(chainVersion)) ?? old.updatedAt
+  return { follows, isIntended: follows || (timeOf(folderVersion) ?? index.createdAt) > chainTime }
 }
 
 /**
@@ -231,7 +244,7 @@ const haveSameBase = (a: SecretsSummary, b: SecretsSummary): boolean =>
 const compareWallets = (old: SecretsSummary, next: SecretsSummary): Change[] =>
   old.mnemonic === next.mnemonic ? [] : [walletChange(`${walletOf(old)} -> ${walletOf(next)}`)]
 
-const needsRemoval = (change: SecretChange): SecretChange => ({
+const withRemovalFlag = (change: SecretChange): SecretChange => ({
   ...change,
   ...needs('lost-secret', change.name),
 })

@@ -19,6 +19,7 @@ import {
 import type { ReleaseFolder } from '../folder/folder.ts'
 
 const idOf = (text: string): string => fingerprint(text).slice(0, 8)
+/** The subPaths that pods write. A record without any stands for the volume's root. */
 const foldersOf = ({ folders = [idOf('')] }: VolumeRecord): readonly string[] => folders
 
 /** @param head - The release on chain that the folder's would replace. */
@@ -65,15 +66,19 @@ export function compareVolumes(
   before: ReleaseContent | undefined,
   after: ReleaseContent,
 ): Change[] {
-  const [had, has] = [before && parseReleaseInfo(before), parseReleaseInfo(after)]
-  const [old, next] = [had?.volume, has?.volume]
+  const oldInfo = before && parseReleaseInfo(before)
+  const nextInfo = parseReleaseInfo(after)
+  const old = oldInfo?.volume
+  const next = nextInfo?.volume
   const added: Change[] = next ? [{ subject: 'volume', action: 'add', name: next.name }] : []
-  if (before === undefined || had === undefined || old === undefined) return added
+  if (before === undefined || oldInfo === undefined || old === undefined) return added
 
-  if (has === undefined || next === undefined) return [loss(old, 'pods no longer mount its data')]
+  // Each of these loses the whole volume, so no smaller change matters.
+  if (nextInfo === undefined || next === undefined)
+    return [loss(old, 'pods no longer mount its data')]
   if (next.name !== old.name)
     return [loss(old, `its disks do not open under another name, such as ${next.name}`), ...added]
-  const keyChange = describeKeyChange(had.key, has.key)
+  const keyChange = describeKeyChange(oldInfo.key, nextInfo.key)
   if (keyChange !== undefined) return [loss(old, `its disks no longer open: ${keyChange}`)]
 
   const dropped = old.generations.filter((generation) => !generationsOf(after).includes(generation))
@@ -82,15 +87,16 @@ export function compareVolumes(
   )
   changes.push(...compareClaims(old, next), ...compareFolders(old, next))
 
-  const kept = old.generations.filter(
+  // The remaining changes need no confirmation.
+  const inactiveGenerations = old.generations.filter(
     (generation) => generation !== activeOf(after) && !dropped.includes(generation),
   )
   const notes: string[] = []
-  if (activeOf(before) !== activeOf(after) && kept.length > 0)
+  if (activeOf(before) !== activeOf(after) && inactiveGenerations.length > 0)
     notes.push(
-      `existing disks keep key generation ${kept.join(' or ')}; to rotate, dump and restore`,
+      `existing disks keep key generation ${inactiveGenerations.join(' or ')}; to rotate, dump and restore`,
     )
-  if (old.paths !== next.paths || !eachContainer(old, next, keepsPaths))
+  if (old.paths !== next.paths || !holdsForEachContainer(old, next, keepsPaths))
     notes.push(describePaths(old, next))
   if (old.owner !== next.owner)
     notes.push(`${old.owner} -> ${next.owner} as owner; existing files keep their owner`)
@@ -112,6 +118,7 @@ function compareClaims(old: VolumeRecord, next: VolumeRecord): Change[] {
   if (!isOtherClaim(old, next))
     return old.server === next.server ? [] : [loss(old, describeOtherServer(old, next))]
 
+  // Without a disk server, the pod mounts its claim as a block device.
   const isBlockClaim = !(old.server ?? next.server)
   const detail =
     'pods get another claim, and the files stay in the old one. Has a claim, StatefulSet or namespace been renamed?'
@@ -143,7 +150,7 @@ const keepsFolders = (before: Mounts, after: Mounts): boolean =>
   )
 
 /** A container that is gone may have any of the new names, so the condition must hold for each of them. */
-function eachContainer(
+function holdsForEachContainer(
   { mounts: old = {} }: VolumeRecord,
   { mounts: next = {} }: VolumeRecord,
   holds: (before: Mounts, after: Mounts) => boolean,
@@ -166,7 +173,7 @@ function losesFolder(from: VolumeRecord, to: VolumeRecord): boolean {
   // A release without that record has no subPath.
   if (from.mounts === undefined || to.mounts === undefined)
     return (from.folders ?? to.folders) !== undefined
-  return !eachContainer(from, to, keepsFolders)
+  return !holdsForEachContainer(from, to, keepsFolders)
 }
 
 const describeOtherServer = (old: VolumeRecord, next: VolumeRecord): string =>

@@ -26,7 +26,7 @@ export const readEnvFile = async (io: Io, file: string): Promise<EnvFile> => ({
   bytes: await readInput(io, file, ENV_FILE),
 })
 
-/** By a file's absolute path. */
+/** Whether the user wants a mounted file sealed or public, by the file's absolute path. */
 type Answers = ReadonlyMap<string, Answer>
 
 export type Setup = Pick<Lock, 'file' | 'folder' | 'root' | 'isOwnHosts' | 'isAws'> &
@@ -88,18 +88,20 @@ export async function convertProject(io: Io, input: ProjectInput): Promise<Conve
     ...rest,
     file,
     folder,
+    // Mounts may come from where `init` ran, but a whole home folder does not count as the project.
     roots: root === homedir() ? [folder] : [folder, root],
-    controlsApp: () => false,
+    controlsApp: () => false, // A stand-in: see below.
     entry: (path) => files.request(path),
     answerOf: (path) => answers.get(path),
     image: (name, withUsers) => images.request(name, withUsers),
   }
-  // The real test needs the variables of .env, and reading those needs a project.
+  // The real `controlsApp` needs the variables of .env, and reading those needs a project.
   const controlsApp = credentialTest(new Reader(project).variablesIn(dotenv, DOTENV), owners)
 
-  const withAnswers = async (more: Answers): Promise<Converted> => {
-    for (const [path, answer] of more) answers.set(path, answer)
+  const convertUntilAllRead = async (newAnswers: Answers): Promise<Converted> => {
+    for (const [path, answer] of newAnswers) answers.set(path, answer)
     for (;;) {
+      // Each pass fills these two again, through `project.entry` and `project.image`.
       files.unread.clear()
       images.requested.clear()
       const result = convertCompose({ ...project, controlsApp })
@@ -107,17 +109,24 @@ export async function convertProject(io: Io, input: ProjectInput): Promise<Conve
       // Files come first: an image's name may depend on a file that is unread.
       if (files.unread.size > 0) await files.load(io, input, file)
       else if (images.listUnread().length > 0) await images.load(io)
-      else return { ...result, file, images: images.whichWereRead(), answers, withAnswers }
+      else
+        return {
+          ...result,
+          file,
+          images: images.whichWereRead(),
+          answers,
+          withAnswers: convertUntilAllRead,
+        }
     }
   }
-  return withAnswers(new Map())
+  return convertUntilAllRead(new Map())
 }
 
 /** The files and folders that the conversion asks for. Until one is loaded, it counts as missing. */
 class ProjectFiles {
   readonly unread = new Set<string>()
   readonly #entries: Map<string, Entry>
-  #room = MAX_PROJECT_BYTES
+  #bytesLeft = MAX_PROJECT_BYTES
 
   constructor(entries: Map<string, Entry>) {
     this.#entries = entries
@@ -132,8 +141,8 @@ class ProjectFiles {
   async load(io: Io, { app, earlier }: ProjectInput, file: string): Promise<void> {
     for (const path of this.unread) {
       const entry = await readEntry(io, app, path, earlier)
-      this.#room -= entry.kind === 'file' ? entry.bytes.length : 0
-      if (this.#room < 0)
+      this.#bytesLeft -= entry.kind === 'file' ? entry.bytes.length : 0
+      if (this.#bytesLeft < 0)
         throw new UsageError(
           `${printable(file)}: the mounted files have more than ${MAX_PROJECT_BYTES} bytes; put them into an image`,
         )
@@ -142,6 +151,7 @@ class ProjectFiles {
   }
 }
 
+/** `withUsers`: also read the image's layers, which have its users. */
 type ImageRequest = { key: string; name: string; withUsers: boolean }
 
 /** The images that the conversion asks for. Until one is loaded, it counts as unreadable. */
