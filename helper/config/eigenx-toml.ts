@@ -154,6 +154,7 @@ function parseConfig(text: string, weakEndpoints: 'refuse' | 'warn'): EigenxConf
 
 function readConfig(document: Document) {
   const { app_id, stack_id, attestation } = document
+  // Each of these settings has two forms: ours, and the top-level keys of the Go helper's format.
   refuseConflict(document, 'operators', Object.keys(OPERATOR_KEYS))
   refuseConflict(document, 'chain', ['chain_id', 'rpc_url'])
   refuseConflict(document, 'app_id', ['stack_id'])
@@ -179,7 +180,7 @@ function readConfig(document: Document) {
     allowSocketGet: document.allow_socket_get,
     /** With `bootstrapUrls` there are no providers, and the quorum is 0. */
     chain: readChain(document),
-    operators: { ...readOperators(document), single: readSingle(document) },
+    operators: { ...readOperators(document), single: readSingleOperator(document) },
     attestation: {
       /** `auto`: use the TEE type that the Attestation Agent reports. */
       method: attestation.method,
@@ -205,6 +206,7 @@ function readConfig(document: Document) {
 function readContainerGuard(table: NonNullable<Document['container_guard']>) {
   return {
     logsTo: table.logs_to,
+    // Guarded start: a marker keeps each container from running without the guard.
     ...(table.containers && { isMarked: true }),
     ...(table.open_ports && { openPorts: table.open_ports }),
     ...(table.helper_access && { helperAccess: table.helper_access }),
@@ -212,9 +214,10 @@ function readContainerGuard(table: NonNullable<Document['container_guard']>) {
 }
 
 function readReportData({ attestation, operators }: Document): 'v1' | 'v2' | 'auto' {
-  const { method, report_data: named } = attestation
-  if (!usesCloudTpm(method)) return named ?? (operators === undefined ? 'v1' : 'auto')
-  if (named === 'v1') throw invalid('attestation.report_data', `must be "v2" with ${method}`)
+  const { method, report_data: configured } = attestation
+  const isGoFormat = operators === undefined
+  if (!usesCloudTpm(method)) return configured ?? (isGoFormat ? 'v1' : 'auto')
+  if (configured === 'v1') throw invalid('attestation.report_data', `must be "v2" with ${method}`)
   return 'v2'
 }
 
@@ -230,10 +233,14 @@ function listIgnored(document: Document): string[] {
 }
 
 /** Refuses a setting that is given in two forms, so that there is no precedence rule to know. */
-function refuseConflict(document: Document, place: keyof Document, keys: readonly string[]): void {
-  const given = new Map(Object.entries(document))
-  const conflicting = document[place] === undefined ? undefined : keys.find((key) => given.has(key))
-  if (conflicting !== undefined) throw invalid(conflicting, `cannot be combined with ${place}`)
+function refuseConflict(
+  document: Document,
+  ourKey: keyof Document,
+  goKeys: readonly string[],
+): void {
+  if (document[ourKey] === undefined) return
+  const conflicting = goKeys.find((key) => Object.hasOwn(document, key))
+  if (conflicting !== undefined) throw invalid(conflicting, `cannot be combined with ${ourKey}`)
 }
 
 function parseDocument(text: string): { document: Document; warnings: string[] } {
@@ -265,6 +272,7 @@ function lineOf(text: string, path: readonly string[]): string {
 }
 
 function readOperators(document: Document) {
+  // The Go helper's format has the same keys at the top level.
   const keys = document.operators ?? document
   if (keys.avs_address === undefined) throw invalid('operators.avs_address', 'is missing')
   const bootstrapUrls = document.operators?.bootstrap_urls
@@ -289,15 +297,19 @@ function readChain({ chain, rpc_url, chain_id }: Document) {
     // The Go helper defaults to Ethereum mainnet.
     return { chainId: chain_id ?? 1, rpcUrls: [rpc_url], quorum: 1 }
   }
+
   const { rpc_urls: rpcUrls } = chain
   if (rpcUrls === undefined) {
+    // Valid only with bootstrap servers, which `checkTrust` enforces.
     if (chain.quorum !== undefined) throw invalid('chain.quorum', 'needs chain.rpc_urls')
     return { chainId: chain.chain_id, rpcUrls: [], quorum: 0 }
   }
+
   if (new Set(rpcUrls).size !== rpcUrls.length)
     throw invalid('chain.rpc_urls', 'names one provider twice')
   if (!rpcUrls.every((url) => hasValidCaPins(new URL(url))))
     throw invalid('chain.rpc_urls', `has a bad CA pin: ${CA_PIN_SYNTAX}`)
+
   const quorum = chain.quorum ?? Math.floor(rpcUrls.length / 2) + 1
   if (quorum > rpcUrls.length)
     throw invalid('chain.quorum', 'is larger than the number of rpc_urls')
@@ -307,7 +319,7 @@ function readChain({ chain, rpc_url, chain_id }: Document) {
 }
 
 /** One operator at a fixed URL instead of the set on chain; needs `masterPublicKey`. */
-function readSingle(document: Document) {
+function readSingleOperator(document: Document) {
   if (document.kms_url === undefined) {
     if (document.operator_address !== undefined)
       throw invalid('operator_address', 'is valid only with kms_url')

@@ -57,6 +57,7 @@ export type IdentityInput = {
   config: EigenxConfig
   initdata: Initdata
   signal?: AbortSignal
+  /** The partial keys and queue tickets of earlier attempts. */
   memory?: QuorumCache
 }
 
@@ -102,23 +103,27 @@ export async function obtainAppKey(
   deps: IdentityDeps,
   { config, initdata, signal, memory }: IdentityInput,
 ): Promise<AppIdentity> {
-  const [key, view, platform] = await Promise.all([
+  const [rsaKey, view, platform] = await Promise.all([
     deps.createKey(),
     deps.viewQuorum(),
     findPlatform(deps.evidence, config.attestation),
   ])
 
-  const attestInput = { config, initdata, key, view, platform, extraData: NO_BYTES }
-  const { body, stackId, version } = await buildAttestedRequest(deps, attestInput)
+  const attestInput = { config, initdata, key: rsaKey, view, platform, extraData: NO_BYTES }
+  const {
+    body,
+    stackId,
+    version: reportDataVersion,
+  } = await buildAttestedRequest(deps, attestInput)
 
   const result = await runQuorumRound(
-    { exchange: deps.exchange, unwrap: key.unwrap },
+    { exchange: deps.exchange, unwrap: rsaKey.unwrap },
     {
       ...view,
       appId: config.appId,
       generations: config.keyGenerations,
       stackId,
-      recipient: toHex(sha256(key.publicPem)),
+      recipient: toHex(sha256(rsaKey.publicPem)),
       environment: config.isStack ? NO_ENVIRONMENT : view.environment,
       allowPlainHttp: config.isTest,
       body: utf8ToBytes(body),
@@ -146,7 +151,7 @@ export async function obtainAppKey(
     refusals: result.refusals,
     marks: result.marks,
     receipts: result.receipts,
-    reportDataVersion: version,
+    reportDataVersion,
     initdataSha384: initdata.sha384,
   }
 }
@@ -158,6 +163,7 @@ function openResult(
 ): Pick<AppIdentity, 'generation' | 'keys' | 'environment'> {
   const generations = config.keyGenerations ?? DEFAULT_GENERATIONS
   const generation = activeGeneration(generations)
+  // In the order of `generations`, which lists the active one first.
   const appKeys = [result.appKey, ...result.otherKeys]
   const keys = new Map(appKeys.map((appKey, index) => [generations[index] ?? 0, appKey]))
 
@@ -222,8 +228,9 @@ export async function findPlatform(
   const configured = platformOf(method)
   if (configured !== undefined || reportData === 'v1') return configured
   const name = await evidence.teeName()
-  // For an unsupported TEE, continue: parsing its evidence gives the specific error.
-  return name === undefined ? undefined : (PLATFORMS_BY_TEE.get(name) ?? 'snp')
+  if (name === undefined) return undefined
+  // An unsupported TEE continues as `snp`, because parsing its evidence gives the specific error.
+  return PLATFORMS_BY_TEE.get(name) ?? 'snp'
 }
 
 /**
@@ -238,12 +245,15 @@ async function collectEvidence(
   if (reportData === 'v1') return await attestV1(deps, input)
   try {
     return await attestV2(deps, input)
-  } catch (error) {
-    const tooOld = isEigenxError(error, 'VERSION_UNSUPPORTED')
-    // Images that ignore `encoding` may also fail on the length of the base64 text.
-    if (reportData === 'v2' || !(tooOld || isEigenxError(error, 'AGENT_PROTOCOL'))) throw error
-    return await attestV1(deps, input).catch((second: unknown) => {
-      throw tooOld ? second : error
+  } catch (v2Error) {
+    const isImageTooOld = isEigenxError(v2Error, 'VERSION_UNSUPPORTED')
+    // An old agent ignores our `encoding` parameter, and may fail on the length of the base64 text.
+    const mayImageBeTooOld = isImageTooOld || isEigenxError(v2Error, 'AGENT_PROTOCOL')
+    if (reportData === 'v2' || !mayImageBeTooOld) throw v2Error
+
+    return await attestV1(deps, input).catch((v1Error: unknown) => {
+      // If the fallback was only a guess, the first error is the one to report.
+      throw isImageTooOld ? v1Error : v2Error
     })
   }
 }
@@ -281,6 +291,7 @@ async function attestV2(
       { needed: 'api-server-rest that names the TEE', got: 'one that does not' },
       { hint: 'Name attestation.method in eigenx.toml, or use a newer guest image.' },
     )
+
   const evidence = await deps.evidence.collect(
     reportDataV2({
       tee: PROCESSORS[platform],

@@ -60,7 +60,8 @@ export type Keyring = {
 
 /** The app's mnemonic and its accounts, each derived on first use. */
 type Wallet = {
-  active: () => MnemonicInfo
+  /** The imported mnemonic, or else the derived one. */
+  selected: () => MnemonicInfo
   evm: (index: number) => ReturnType<typeof evmAccount>
   solana: (index: number) => ReturnType<typeof solanaAccount>
 }
@@ -70,6 +71,7 @@ type KeyPair = { privateKey: Uint8Array; publicKey?: Uint8Array }
 
 /** @param rsa - Generates RSA keys; all other keys are derived synchronously. */
 export function createKeyring(identity: AppIdentity, rsa: Pick<RsaKeys, 'make'>): Keyring {
+  // Each response with keys says which app, master public key and generation they come from.
   const origin = originOf(identity)
   const wallet = createWallet(identity)
   const sources = { identity, wallet, rsa }
@@ -77,7 +79,7 @@ export function createKeyring(identity: AppIdentity, rsa: Pick<RsaKeys, 'make'>)
   return {
     walletId: () =>
       createHmac('sha256', identity.appKey)
-        .update(`eigenx-tee/wallet-id/v1 ${wallet.active().mnemonic}`)
+        .update(`eigenx-tee/wallet-id/v1 ${wallet.selected().mnemonic}`)
         .digest('hex'),
     mnemonic: (request) => ({ ...getMnemonic(sources, request), origin }),
     addresses: (request) => ({ ...listAddresses(wallet, request), origin }),
@@ -90,11 +92,11 @@ export function createKeyring(identity: AppIdentity, rsa: Pick<RsaKeys, 'make'>)
 }
 
 function createWallet(identity: AppIdentity): Wallet {
-  const active = memoise(() => selectMnemonic(identity))
+  const selected = memoise(() => selectMnemonic(identity))
   return {
-    active,
-    evm: memoiseIndex((index) => evmAccount(active().mnemonic, index)),
-    solana: memoiseIndex((index) => solanaAccount(active().mnemonic, index)),
+    selected,
+    evm: memoiseIndex((index) => evmAccount(selected().mnemonic, index)),
+    solana: memoiseIndex((index) => solanaAccount(selected().mnemonic, index)),
   }
 }
 
@@ -102,12 +104,14 @@ function getMnemonic(
   { identity, wallet }: KeySources,
   { words, scope }: EndpointRequest<'GetMnemonic'>,
 ): MnemonicInfo {
-  if (scope !== 'app') return derive(identity, words ?? 24, scope)
+  // Only the scope `app` can have an imported mnemonic.
+  if (scope !== 'app') return deriveMnemonicInfo(identity, words ?? 24, scope)
 
-  const active = wallet.active()
-  if (words === undefined || words === active.words) return active
-  if (active.source === 'derived') return derive(identity, words, scope)
-  throw invalidRequest('words', `the app's imported mnemonic has ${active.words} words`)
+  const selected = wallet.selected()
+  if (words === undefined || words === selected.words) return selected
+  // Another length is another wallet, which only an app with a derived mnemonic has.
+  if (selected.source === 'derived') return deriveMnemonicInfo(identity, words, scope)
+  throw invalidRequest('words', `the app's imported mnemonic has ${selected.words} words`)
 }
 
 function listAddresses(
@@ -161,6 +165,7 @@ async function proveKey(
   return { kind, key: bytesToHex(key), signature: bytesToHex(signature) }
 }
 
+/** @returns What the proof signs: a public key or an EVM address. A `raw` key has neither. */
 async function findKeyToProve(
   sources: KeySources,
   { path, algorithm, scope, domain, version }: EndpointRequest<'ProveKey'>,
@@ -168,12 +173,12 @@ async function findKeyToProve(
   const { wallet } = sources
   if (algorithm === 'tls') {
     if (domain === undefined) throw invalidRequest('domain', 'a TLS key needs its domain')
-    const { publicKey } = toPem(tlsKey(wallet.active().mnemonic, domain, version ?? 0))
+    const { publicKey } = toPem(tlsKey(wallet.selected().mnemonic, domain, version ?? 0))
     return tlsProofKey(domain, createPublicKey(publicKey).export({ type: 'spki', format: 'der' }))
   }
 
   if (path === undefined) throw invalidRequest('path', 'such a key needs its path')
-  if ((domain ?? version) !== undefined)
+  if (domain !== undefined || version !== undefined)
     throw invalidRequest('algorithm', 'only a TLS key has a domain and a version')
 
   if (algorithm === 'evm') return parseHex(wallet.evm(accountIndexOf('evm', path)).address)
@@ -193,18 +198,19 @@ function getTlsKey(
 ): Omit<TlsKeyAnswer, 'origin'> {
   if (kind === 'acme-account') {
     if (domain !== undefined) throw invalidRequest('domain', 'an ACME account has no domain')
-    return { kind, ...toPem(acmeAccountKey(wallet.active().mnemonic)) }
+    return { kind, ...toPem(acmeAccountKey(wallet.selected().mnemonic)) }
   }
 
   if (domain === undefined) throw invalidRequest('domain', 'a TLS key needs its domain')
-  return { kind, domain, version, ...toPem(tlsKey(wallet.active().mnemonic, domain, version)) }
+  return { kind, domain, version, ...toPem(tlsKey(wallet.selected().mnemonic, domain, version)) }
 }
 
 function getStorageKey(
   { identity, wallet }: KeySources,
   { name }: EndpointRequest<'GetStorageKey'>,
 ): Omit<StorageKeyAnswer, 'origin'> {
-  if (name === undefined) return { key: bytesToHex(storageKey(wallet.active().mnemonic)) }
+  // The unnamed key is the one that EigenCompute apps derive from their mnemonic.
+  if (name === undefined) return { key: bytesToHex(storageKey(wallet.selected().mnemonic)) }
 
   const { algorithm, purpose, length } = DERIVATIONS.storage
   const label = { scope: 'app', algorithm, purpose, path: name }
@@ -233,11 +239,11 @@ export function originOf(identity: AppIdentity): KeyOrigin {
 
 type MnemonicInfo = Omit<MnemonicAnswer, 'origin'>
 
-const secretNameOf = (identity: AppIdentity): string =>
+const mnemonicSecretNameOf = (identity: AppIdentity): string =>
   mnemonicSecretOf(identity.generation ?? 0, activeGeneration(generationsOf(identity)))
 
 export function mnemonicSourceOf(identity: AppIdentity): MnemonicAnswer['source'] {
-  return identity.environment.get(secretNameOf(identity))?.sealed ? 'imported' : 'derived'
+  return identity.environment.get(mnemonicSecretNameOf(identity))?.sealed ? 'imported' : 'derived'
 }
 
 function requireConfiguredSource(identity: AppIdentity): void {
@@ -251,9 +257,10 @@ function requireConfiguredSource(identity: AppIdentity): void {
 /** The app's wallet: the imported mnemonic, or else the derived one. */
 export function selectMnemonic(identity: AppIdentity): MnemonicInfo {
   requireConfiguredSource(identity)
-  const name = secretNameOf(identity)
+  const name = mnemonicSecretNameOf(identity)
   const imported = identity.environment.get(name)
-  if (imported === undefined || !imported.sealed) return derive(identity, 24, 'app')
+  if (imported === undefined || !imported.sealed) return deriveMnemonicInfo(identity, 24, 'app')
+
   const mnemonic = imported.value.trim().split(/\s+/).join(' ')
   const words = wordCount(mnemonic)
   if (words === undefined || !isMnemonic(mnemonic))
@@ -266,7 +273,7 @@ export function selectMnemonic(identity: AppIdentity): MnemonicInfo {
   return { mnemonic, words, source: 'imported' }
 }
 
-function derive(identity: AppIdentity, words: number, scope: string): MnemonicInfo {
+function deriveMnemonicInfo(identity: AppIdentity, words: number, scope: string): MnemonicInfo {
   const size = words === 12 ? 12 : 24
   return {
     mnemonic: deriveMnemonic(identity.appKey, { words: size, scope }),
@@ -284,6 +291,7 @@ function wordCount(mnemonic: string): MnemonicAnswer['words'] | undefined {
 function toPem(scalar: Uint8Array): { privateKey: string; publicKey: string } {
   const ecdh = createECDH('prime256v1')
   ecdh.setPrivateKey(scalar)
+  // An uncompressed point: the byte 0x04, then x and y with 32 bytes each.
   const point = Uint8Array.from(ecdh.getPublicKey())
   const key = createPrivateKey({
     format: 'jwk',

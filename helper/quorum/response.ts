@@ -51,33 +51,36 @@ export function decryptResponse(
   if (response.operator !== undefined && lowerHex(response.operator) !== lowerHex(operator))
     return refuse('responded in the name of another operator')
 
+  // There is one partial key (on the wire, a "partial sig") for each key generation.
   const { otherPartialSigs = [] } = response
   const sentCount = 1 + otherPartialSigs.length
   const expectedCount = (request.generations ?? DEFAULT_GENERATIONS).length
   if (sentCount !== expectedCount)
     return refuse(`sent partial keys for ${sentCount} key generations, not ${expectedCount}`)
 
-  let wrapped: WrappedPartial
-  let others: WrappedPartial[]
+  let activePartial: WrappedPartial
+  let otherPartials: WrappedPartial[]
   try {
-    wrapped = deps.unwrap(response.encryptedPartialSig)
-    others = otherPartialSigs.map((ciphertext) => deps.unwrap(ciphertext))
+    activePartial = deps.unwrap(response.encryptedPartialSig)
+    otherPartials = otherPartialSigs.map((ciphertext) => deps.unwrap(ciphertext))
   } catch {
     return refuse('sent a partial key that does not decrypt with the key of this request')
   }
 
   // Go operators encrypt no hash of their response.
-  const { partial, responseHash } = wrapped
+  const { partial, responseHash } = activePartial
   const isAuthenticated = responseHash !== undefined
   if (isAuthenticated && !equalBytes(responseHash, hashResponse(request.stackId, response)))
     return refuse('sent a response that was modified in transit')
-  if (request.generations !== undefined && !areBoundTo(responseHash, [wrapped, ...others]))
+
+  const usesGenerations = request.generations !== undefined
+  if (usesGenerations && !areBoundTo(responseHash, [activePartial, ...otherPartials]))
     return refuse(
       'sent a partial key that is not bound to its response, as key generations require',
     )
 
-  // An authenticated response takes precedence over the RPC providers: it carries the environment
-  // of this pod's own release, which may be the previous one.
+  // An authenticated response takes precedence over `request.environment`, which was read from the
+  // chain: the response is for this pod's own release, which may not be the newest.
   const { encryptedEnv, publicEnv } = response
   const environment = isAuthenticated ? { encryptedEnv, publicEnv } : request.environment
   if (environment === undefined)
@@ -88,7 +91,7 @@ export function decryptResponse(
   return {
     operator,
     partial,
-    otherPartials: others.map((other) => other.partial),
+    otherPartials: otherPartials.map((other) => other.partial),
     version: response.version,
     environment,
     marks: isAuthenticated ? (response.marks ?? []).filter(isMark).slice(0, MAX_MARKS) : [],
@@ -96,6 +99,7 @@ export function decryptResponse(
   }
 }
 
+/** Whether every partial key was encrypted together with this hash. */
 function areBoundTo(hash: Uint8Array | undefined, partials: readonly WrappedPartial[]): boolean {
   if (hash === undefined) return false
   return partials.every(
@@ -103,12 +107,13 @@ function areBoundTo(hash: Uint8Array | undefined, partials: readonly WrappedPart
   )
 }
 
-/** A receipt counts only if it names this request's RSA key. */
+/** Returns the response's receipt if it names this request's RSA key, and otherwise none. */
 function listReceipts(
   request: QuorumRequest,
   endpoint: OperatorEndpoint,
   response: SecretsResponse,
 ): string[] {
+  // `readReceipt` verifies a signature. A bootstrap server supplies no signing keys to do that with.
   const record =
     request.bootstrapServer === undefined
       ? readReceipt(request.domain, endpoint, response.receipt)

@@ -43,7 +43,7 @@ export type HelperAppDeps = {
   allowSocketGet?: boolean | undefined
   /** The package version. */
   version: string
-  /** The last two are those of a pod with `helper_access`. */
+  /** Where the API listens. Only a pod with `helper_access` has `pod-socket` and `health-port`. */
   carrier: 'socket' | 'loopback' | 'pod-socket' | 'health-port'
   /** The CDH's most recently refused requests, for `/health`. */
   hubRefusals: readonly CdhRefusal[]
@@ -131,7 +131,9 @@ function createEndpoints(deps: HelperAppDeps): Endpoints {
     request: await deps.requestSession(utf8ToBytes(publicKey)),
   }))
   addRoute(endpoints, 'Doctor', deps.doctor)
-  addRoute(endpoints, 'Refresh', async () => describe(await deps.identity.refresh(), deps.version))
+  addRoute(endpoints, 'Refresh', async () =>
+    describeIdentity(await deps.identity.refresh(), deps.version),
+  )
   addRoute(endpoints, 'Version', async () => version)
   return endpoints
 }
@@ -146,8 +148,8 @@ function addRoute<E extends Endpoint>(
 
 /** Adds the routes that wait for the app key. */
 function addKeyRoutes(endpoints: Endpoints, deps: HelperAppDeps): void {
-  const waitForKeys = cacheKeyrings(deps)
-  const keyRoute = <E extends Endpoint>(
+  const waitForKeys = createWaitForKeys(deps)
+  const addKeyRoute = <E extends Endpoint>(
     name: E,
     handle: (keys: AppKeys, request: EndpointRequest<E>) => object | Promise<object>,
     usesWallet: (request: EndpointRequest<E>) => boolean = () => false,
@@ -158,32 +160,35 @@ function addKeyRoutes(endpoints: Endpoints, deps: HelperAppDeps): void {
       return usesWallet(request) ? { ...body, walletId: keys.keyring.walletId() } : body
     })
 
-  // A response that depends on the mnemonic identifies the wallet.
+  // The last argument says which requests use the app's mnemonic. Their responses carry `walletId`,
+  // by which a client notices that a restarted helper has another wallet.
   const always = (): boolean => true
-  keyRoute(
+  addKeyRoute(
     'GetMnemonic',
     ({ keyring }, request) => keyring.mnemonic(request),
     ({ scope }) => scope === 'app',
   )
-  keyRoute('GetAddresses', ({ keyring }, request) => keyring.addresses(request), always)
-  keyRoute(
+  addKeyRoute('GetAddresses', ({ keyring }, request) => keyring.addresses(request), always)
+  addKeyRoute(
     'ProveKey',
     ({ keyring }, request) => keyring.proof(request),
     ({ algorithm }) => ['evm', 'solana', 'tls'].includes(algorithm),
   )
-  keyRoute('GetTlsKey', ({ keyring }, request) => keyring.tlsKey(request), always)
-  keyRoute(
+  addKeyRoute('GetTlsKey', ({ keyring }, request) => keyring.tlsKey(request), always)
+  addKeyRoute(
     'GetStorageKey',
     ({ keyring }, request) => keyring.storageKey(request),
     ({ name }) => name === undefined,
   )
 
-  keyRoute('GetKey', ({ keyring }, request) => keyring.key(request))
-  keyRoute('Attest', ({ identity }, { data }) =>
+  // These responses carry no `walletId`.
+  addKeyRoute('GetKey', ({ keyring }, request) => keyring.key(request))
+  // The request's schema has checked that `data` is hex.
+  addKeyRoute('Attest', ({ identity }, { data }) =>
     deps.attest(identity, parseHex(data) ?? new Uint8Array()),
   )
-  keyRoute('GetSecret', ({ keyring }, request) => keyring.secret(request))
-  keyRoute('Info', ({ identity }) => describe(identity, deps.version))
+  addKeyRoute('GetSecret', ({ keyring }, request) => keyring.secret(request))
+  addKeyRoute('Info', ({ identity }) => describeIdentity(identity, deps.version))
 }
 
 /** From `Prefer: wait=SECONDS` (RFC 7240). */
@@ -208,8 +213,11 @@ function parseRequest(name: Endpoint, value: unknown): unknown {
   throw invalidRequest(path, issue?.message.slice(0, 200) ?? 'does not fit the contract')
 }
 
-/** Caches one keyring per identity and key generation. A refreshed identity gets new ones. */
-function cacheKeyrings({
+/**
+ * The returned function waits for the identity, and returns the keys of the requested generation.
+ * It caches one keyring per identity and generation, so a refreshed identity gets new ones.
+ */
+function createWaitForKeys({
   identity: identityCache,
   rsa,
 }: HelperAppDeps): (
@@ -219,16 +227,17 @@ function cacheKeyrings({
   const keyringsOf = memoize((_: AppIdentity) => new Map<number, AppKeys>())
   return async (waitMs, request) => {
     const active = await identityCache.get(waitMs)
-    const { generation = active.generation ?? 0 } = request
+    const generation = request.generation ?? active.generation ?? 0
     const identity = withGeneration(active, generation)
+
     const keyrings = keyringsOf(active)
-    const ready = keyrings.get(generation) ?? { identity, keyring: createKeyring(identity, rsa) }
-    keyrings.set(generation, ready)
-    return ready
+    const keys = keyrings.get(generation) ?? { identity, keyring: createKeyring(identity, rsa) }
+    keyrings.set(generation, keys)
+    return keys
   }
 }
 
-function describe(identity: AppIdentity, version: string): InfoAnswer {
+function describeIdentity(identity: AppIdentity, version: string): InfoAnswer {
   return {
     version,
     origin: originOf(identity),

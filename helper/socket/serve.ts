@@ -38,7 +38,7 @@ import { withSecretsRoute } from './secrets-route.ts'
 
 /** Longest path that fits a `sockaddr_un`. */
 const MAX_SOCKET_PATH = 107
-/** How many refused CDH requests `/health` lists, newest first. */
+/** How many refused requests of the Confidential Data Hub (CDH) `/health` lists, newest first. */
 const MAX_CDH_REFUSALS = 10
 
 type HelperLog = (
@@ -136,6 +136,7 @@ function startServices(pod: PodConfig, options: HelperOptions): Services {
   const cache = createQuorumCache()
   const identity = startObtainingIdentity(pod, cache, options)
 
+  // The key broker adds the CDH requests that it refuses; `/health` and the doctor read them.
   const hubRefusals: CdhRefusal[] = []
   const servesVolume = options.volumeSocket !== undefined && pod.config.volume !== undefined
   const volumeStatus = servesVolume ? readVolumeStatus : undefined
@@ -220,7 +221,8 @@ async function openListeners(
   const createApp = (carrier: HelperAppDeps['carrier']) => createHelperApp({ ...services, carrier })
   await prepareSocket(socketPath)
 
-  // Opened first: the unit in guest images waits for the socket, and then needs the broker.
+  // The key broker (KBS) opens first: a guest image's systemd unit waits only for the API's socket,
+  // and the broker must be ready by then.
   const kbsPort = options.kbsPort ?? brokerPort(pod.initdata.data)
   if (kbsPort !== undefined) {
     const broker = addServer(createBroker(services, log))
@@ -228,8 +230,9 @@ async function openListeners(
     log('info', 'listening', { kbs })
   }
 
-  const isRestricted = pod.config.containerGuard?.helperAccess !== undefined
-  if (isRestricted) await listenForContainers(addServer(createApp('pod-socket')), socketPath)
+  // With `helper_access`, the listed containers get their own socket, and the port serves no keys.
+  const restrictsAccess = pod.config.containerGuard?.helperAccess !== undefined
+  if (restrictsAccess) await listenForContainers(addServer(createApp('pod-socket')), socketPath)
 
   const socketApp = withSecretsRoute(createApp('socket'), pod.initdata, services.identity)
   await listenOnSocket(addServer(socketApp), socketPath, socketMode)
@@ -243,7 +246,7 @@ async function openListeners(
   }
 
   if (options.port === undefined) return undefined
-  const server = addServer(createApp(isRestricted ? 'health-port' : 'loopback'))
+  const server = addServer(createApp(restrictsAccess ? 'health-port' : 'loopback'))
   const port = await listenOnLoopback(server, { port: options.port, fd: options.portSocket }, warn)
   log('info', 'listening', { port })
   return port
@@ -260,7 +263,7 @@ function createBroker({ identity, hubRefusals }: Services, log: HelperLog): App 
   })
 }
 
-/** The mount is the access control, so a container may run as any user. */
+/** Only listed containers have this socket mounted. Its mode lets them run as any user. */
 async function listenForContainers(server: Server, socketPath: string): Promise<void> {
   const path = podSocketOf(socketPath)
   makePodFolder(socketPath)
@@ -279,14 +282,17 @@ function logAttempt(log: HelperLog, state: IdentityState): void {
 export async function prepareSocket(path: string): Promise<void> {
   if (!path.startsWith('/') || Buffer.byteLength(path) > MAX_SOCKET_PATH)
     throw unusable(`must be an absolute path of at most ${MAX_SOCKET_PATH} bytes`)
+
   const folder = dirname(path)
   await mkdir(folder, { recursive: true, mode: 0o700 }).catch((cause: unknown) => {
     throw unusable('is in a folder that cannot be made', cause)
   })
   const { mode } = await lstat(folder)
   // Without the sticky bit, others could replace the socket in a folder that they may write to.
-  if ((mode & 0o022) !== 0 && (mode & 0o1000) === 0)
-    throw unusable('is in a folder that others may write to')
+  const isWritableByOthers = (mode & 0o022) !== 0
+  const isSticky = (mode & 0o1000) !== 0
+  if (isWritableByOthers && !isSticky) throw unusable('is in a folder that others may write to')
+
   const found = await lstat(path).catch(() => undefined)
   if (found === undefined) return
   if (!found.isSocket()) throw unusable('is taken by something that is not a socket')
