@@ -66,13 +66,13 @@ export type Peers = {
   verifyPeer(socket: Socket): string
 }
 
-type Expected = {
+type AcceptedPeers = {
   appIds: readonly string[]
   masterPublicKey: string
   generationsOf(appId: string): readonly number[]
 }
 
-const NAME = /^URI:eigenx-tee:(0x[0-9a-fA-F]{40}):([0-9a-f]{192})$/
+const PEER_SAN = /^URI:eigenx-tee:(0x[0-9a-fA-F]{40}):([0-9a-f]{192})$/
 
 /**
  * Derives this app's peer certificate, which is the same for all its pods.
@@ -88,9 +88,10 @@ export async function createPeers(
   client: Pick<Client, 'getKey' | 'proveKey'>,
   expected: PeersOptions = {},
 ): Promise<Peers> {
-  const { options, origin } = await deriveCertificate(client)
+  // `origin` names this pod's own app, master public key and key generation.
+  const { tlsOptions, origin } = await deriveCertificate(client)
   const accepted = withDefaults(expected, origin)
-  await requireEnforcedChecks(options)
+  await requireEnforcedChecks(tlsOptions)
 
   // A proof costs a pairing, and apps call this for every request.
   const identified = new WeakMap<Socket, string>()
@@ -101,23 +102,24 @@ export async function createPeers(
   }
 
   return {
-    options,
+    options: tlsOptions,
     verifyPeer,
-    agent: createVerifyingAgent(options, verifyPeer),
-    agentFor: createAgentFor(options, accepted.appIds, verifyPeer),
-    createServer: (listener) => createVerifyingServer(options, verifyPeer, listener),
+    agent: createVerifyingAgent(tlsOptions, verifyPeer),
+    agentFor: createAgentFor(tlsOptions, accepted.appIds, verifyPeer),
+    createServer: (listener) => createVerifyingServer(tlsOptions, verifyPeer, listener),
   }
 }
 
 async function deriveCertificate(
   client: Pick<Client, 'getKey' | 'proveKey'>,
-): Promise<{ options: Peers['options']; origin: KeyOrigin }> {
+): Promise<{ tlsOptions: Peers['options']; origin: KeyOrigin }> {
   const { path, algorithm } = PEER_KEY
   const [key, proof] = await Promise.all([
     client.getKey(path, { algorithm }),
     client.proveKey(path, { algorithm }),
   ])
 
+  // In a JWK, `x` is the public key and `d` the private key.
   const jwk = { kty: 'OKP', crv: 'Ed25519', x: toBase64Url(proof.key) }
   const privateKey = createPrivateKey({
     format: 'jwk',
@@ -126,26 +128,27 @@ async function deriveCertificate(
   key.wipe()
 
   const uri = `eigenx-tee:${proof.origin.appId}:${bytesToHex(proof.signature)}`
-  const options: Peers['options'] = {
+  const tlsOptions: Peers['options'] = {
     key: secretPem(privateKey),
     cert: await selfSign(privateKey, { type: 'url', value: uri }),
     requestCert: true,
+    // No CA signs these certificates: `verifyPeer` checks the key proof instead.
     rejectUnauthorized: false,
   }
-  return { options, origin: proof.origin }
+  return { tlsOptions, origin: proof.origin }
 }
 
 /** The pod connects to itself, to see whether this runtime enforces the checks of a peer. */
-async function requireEnforcedChecks(options: Peers['options']): Promise<void> {
-  const { raw } = new X509Certificate(options.cert)
+async function requireEnforcedChecks(tlsOptions: Peers['options']): Promise<void> {
+  const { raw } = new X509Certificate(tlsOptions.cert)
   const verifyOwn = (socket: Socket): void => {
     if (!certificateOf(socket)?.raw.equals(raw)) throw mismatch('', 'the peer is not this pod')
   }
-  if (!(await enforcesPeerChecks(options, verifyOwn))) throw unsupportedRuntime()
+  if (!(await enforcesPeerChecks(tlsOptions, verifyOwn))) throw unsupportedRuntime()
 }
 
 function createAgentFor(
-  options: Peers['options'],
+  tlsOptions: Peers['options'],
   appIds: readonly string[],
   verifyPeer: Peers['verifyPeer'],
 ): Peers['agentFor'] {
@@ -157,7 +160,7 @@ function createAgentFor(
     // Each has its own pool: a kept-alive connection belongs to one app.
     const agent =
       agents.get(target) ??
-      createVerifyingAgent(options, (socket) => {
+      createVerifyingAgent(tlsOptions, (socket) => {
         const peer = verifyPeer(socket)
         if (peer !== target) throw mismatch(peer, `the peer is not a pod of app ${target}`)
       })
@@ -177,7 +180,7 @@ function unsupportedRuntime(): EigenxError {
   )
 }
 
-function withDefaults(options: PeersOptions, own: KeyOrigin): Expected {
+function withDefaults(options: PeersOptions, own: KeyOrigin): AcceptedPeers {
   const { appIds = [own.appId], masterPublicKey = own.masterPublicKey, generations = {} } = options
   // A misspelled app would silently stay at generation 0.
   for (const [appId, listed] of Object.entries(generations))
@@ -186,8 +189,10 @@ function withDefaults(options: PeersOptions, own: KeyOrigin): Expected {
   return {
     appIds,
     masterPublicKey,
-    generationsOf: (appId) =>
-      generations[appId] ?? [appId === own.appId ? (own.generation ?? 0) : 0],
+    generationsOf: (appId) => {
+      const defaultGeneration = appId === own.appId ? (own.generation ?? 0) : 0
+      return generations[appId] ?? [defaultGeneration]
+    },
   }
 }
 
@@ -197,9 +202,13 @@ function certificateOf(socket: Socket): X509Certificate | undefined {
   return der && new X509Certificate(der)
 }
 
-function identify(socket: Socket, { appIds, masterPublicKey, generationsOf }: Expected): string {
+/** Returns the app id in the peer's certificate. Throws unless it is accepted and its proof holds. */
+function identify(
+  socket: Socket,
+  { appIds, masterPublicKey, generationsOf }: AcceptedPeers,
+): string {
   const certificate = certificateOf(socket)
-  const [, appId = '', signature = ''] = NAME.exec(certificate?.subjectAltName ?? '') ?? []
+  const [, appId = '', signature = ''] = PEER_SAN.exec(certificate?.subjectAltName ?? '') ?? []
   const publicKey = certificate?.publicKey
   if (appIds.includes(appId) && publicKey?.asymmetricKeyType === 'ed25519') {
     const proof = {

@@ -40,7 +40,9 @@ export type QuorumQuery<T> = {
   onAlarm: (alarm: ProviderAlarm) => void
 }
 
-type Vote<T> = { agreed: QuorumResult<T>; providers: number[] }
+/** One distinct result, and the providers that returned it. */
+type Vote<T> = { result: QuorumResult<T>; providers: number[] }
+/** `votes` is by the result's canonical form. `winner` is the vote that has reached the quorum. */
 type Tally<T> = { votes: Map<string, Vote<T>>; faults: Fault[]; winner: Vote<T> | undefined }
 
 const ABSENT = 'absent'
@@ -82,6 +84,7 @@ function recordFault<T>(
   provider: number,
 ): void {
   tally.faults.push(fault)
+  // Of all faults, only a wrong chain id raises an alarm.
   if (fault.startsWith('serves chain')) onAlarm({ provider, what, kind: 'wrong-chain' })
 }
 
@@ -94,16 +97,18 @@ function recordVote<T>(
 ): QuorumResult<T> | undefined {
   const { quorum, what, onAlarm } = query
   const [key, result] = readVote(response, query.canonical)
-  const vote = tally.votes.get(key) ?? { agreed: result, providers: [] }
+  const vote = tally.votes.get(key) ?? { result, providers: [] }
   vote.providers.push(provider)
   tally.votes.set(key, vote)
 
+  // After the quorum is reached, a response can only raise an alarm.
   if (tally.winner !== undefined) {
     if (contradicts(query, vote, tally.winner)) onAlarm({ provider, what, kind: 'disagrees' })
     return undefined
   }
   if (vote.providers.length < quorum) return undefined
 
+  // This response completes the quorum. Report the providers that have disagreed so far.
   tally.winner = vote
   for (const other of tally.votes.values()) {
     if (!contradicts(query, other, vote)) continue
@@ -123,30 +128,31 @@ function readVote<T>(
 
 /** A provider that lags behind lacks a block; that is no contradiction. */
 function contradicts<T>(query: QuorumQuery<T>, vote: Vote<T>, winner: Vote<T>): boolean {
-  const isAbsent = vote.agreed.kind === ABSENT || winner.agreed.kind === ABSENT
+  const isAbsent = vote.result.kind === ABSENT || winner.result.kind === ABSENT
   return vote !== winner && !isAbsent && !isExplainedByPruning(query, vote, winner)
 }
 
 function isExplainedByPruning<T>(
   { differsByPruning }: QuorumQuery<T>,
-  { agreed: own }: Vote<T>,
-  { agreed: others }: Vote<T>,
+  { result: own }: Vote<T>,
+  { result: others }: Vote<T>,
 ): boolean {
   if (own.kind !== 'value' || others.kind !== 'value') return false
   return differsByPruning?.(own.value, others.value) === true
 }
 
+/** Two distinct results, other than `absent`, are a disagreement. Otherwise too few responded. */
 function noQuorum<T>(
   query: QuorumQuery<T>,
   votes: ReadonlyMap<string, Vote<T>>,
   faults: readonly Fault[],
 ): EigenxError {
   const { what, quorum } = query
-  const contradicting = [...votes.values()].filter(({ agreed }) => agreed.kind !== ABSENT)
-  const hasPruned = contradicting.some((vote) =>
-    contradicting.some((other) => isExplainedByPruning(query, vote, other)),
+  const rivals = [...votes.values()].filter(({ result }) => result.kind !== ABSENT)
+  const hasPruned = rivals.some((vote) =>
+    rivals.some((other) => isExplainedByPruning(query, vote, other)),
   )
-  if (contradicting.length > 1)
+  if (rivals.length > 1)
     return new EigenxError(
       'CHAIN_DISAGREES',
       `Chain providers contradict each other about ${what}`,
@@ -157,8 +163,9 @@ function noQuorum<T>(
           : 'At one block honest providers always agree: find the wrong one by its alarm in the log and replace it.',
       },
     )
-  const most = Math.max(0, ...[...votes.values()].map((vote) => vote.providers.length))
-  return unavailable(what, quorum, most, faults)
+
+  const largestVote = Math.max(0, ...[...votes.values()].map((vote) => vote.providers.length))
+  return unavailable(what, quorum, largestVote, faults)
 }
 
 /** @param got - The largest number of equal responses. */
@@ -178,6 +185,7 @@ export function unavailable(
     { needed, got },
     { hint: hintFor(faults) },
   )
+  // For `isOutage` and the other tests of an error below.
   faultsByError.set(error, faults)
   return error
 }

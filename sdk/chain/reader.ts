@@ -174,6 +174,7 @@ async function agreeOnCall(
     onAlarm,
   })
 
+  // Not awaited: the slower providers respond after the quorum.
   for (const [index, response] of responses.entries())
     void response.then((settled) => health.recordCall(index, settled))
   return agreed
@@ -208,9 +209,11 @@ async function queryLogs(
   const response = await queryProvider(provider, request, closing)
   if (response.kind !== 'value' || filter.witness === undefined) return response
 
+  // An event of the one requested block already proves that the provider has not pruned it.
   const hasTheBlock = 'blockHash' in filter.in && response.value?.length !== 0
   if (hasTheBlock) return response
 
+  // A provider may omit pruned events silently, so it must also return an event known to exist.
   const witness = await queryLogs(provider, filter.witness, closing)
   if (witness.kind !== 'value') return witness
   return witness.value?.length ? response : { kind: 'fault', fault: 'pruned history' }

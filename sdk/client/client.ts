@@ -282,16 +282,21 @@ type Send = (
   generation?: number,
 ) => Promise<unknown>
 
-/** @param generation - Default: the active one. */
+/**
+ * Builds a client's methods on top of `send`.
+ * @param generation - The key generation that `client.generation(n)` chose. Default: the active one.
+ */
 function clientOver(send: Send, options: ClientOptions, generation?: number): Client {
   const timeoutMs = options.timeoutMs ?? DEFAULT_TIMEOUT_MS
 
+  // Requested once, the active one first. A helper that lists none has only generation 0.
   let generations: readonly number[] | undefined
   const getGenerations = async (): Promise<readonly number[]> =>
     (generations ??= parseInfo(await send('Info', {}, timeoutMs)).generations ?? [0])
 
   const call = async (name: string, request: object, limitMs = timeoutMs): Promise<unknown> => {
-    // The active generation goes unnamed, because older helpers refuse the field.
+    // A request names the chosen generation only if the endpoint depends on it, and it is not the
+    // active (first) one: older helpers refuse the field.
     const namesGeneration =
       generation !== undefined &&
       OF_GENERATION.test(name) &&
@@ -331,6 +336,7 @@ function clientOver(send: Send, options: ClientOptions, generation?: number): Cl
 
     proveKey: async (path, request = {}) => {
       const { algorithm = 'secp256k1' } = request
+      // For a TLS key, the `path` argument is the domain.
       const pathField = algorithm === 'tls' ? 'domain' : 'path'
       const body = { [pathField]: path, ...request }
       const proof = parseKeyProof(await call('ProveKey', body, timeoutFor(request)))
@@ -352,8 +358,8 @@ function clientOver(send: Send, options: ClientOptions, generation?: number): Cl
       parseStorageKey(await call('GetStorageKey', name === undefined ? {} : { name })),
 
     getSecret: async (name) => {
-      // Without a name the helper would list all, so a missing one is sent as the string
-      // "undefined".
+      // A JavaScript caller may omit the name, and the helper would then list all names. The
+      // template sends the string "undefined" instead.
       const response = parseSecret(await call('GetSecret', { name: `${name}` }))
       if (!('value' in response) || response.name !== name) throw unexpected('another secret')
       return response.value
@@ -392,6 +398,7 @@ function watch(
   listener: () => void,
   everyMs: number,
 ): () => void {
+  // The environment's hash at the last successful poll. The first such poll only records it.
   let known: string | undefined
   let isStopped = false
   const poll = async () => {

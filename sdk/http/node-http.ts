@@ -174,7 +174,12 @@ function withTrust(route: Route): Route {
   return { ...route, tls: { ...route.tls, secureContext } }
 }
 
-/** @param divert - Returns true where it takes the body, which is then counted but not buffered. */
+/**
+ * Sends one request. It ends with the first of: the whole response, an error, the timeout, an abort.
+ * @param open - Creates Node's request, directly or through a proxy.
+ * @param divert - Returns true if it streams the body itself. The body then counts against
+ *   `maxBytes`, but the returned one is empty.
+ */
 async function exchange(
   request: HttpRequest,
   open: (route: Route) => ClientRequest,
@@ -183,6 +188,7 @@ async function exchange(
   const response = new Promise<HttpResponse>((resolve, reject) => {
     const node = requireProcess(request.peer)
 
+    // These three run only after `outgoing`, `onAbort` and `timer` below are set.
     const stopWatching = (): void => {
       clearTimeout(timer)
       request.signal?.removeEventListener('abort', onAbort)
@@ -204,7 +210,7 @@ async function exchange(
       fail(unreachable(request, `the caller gave up asking ${request.peer}`))
     const timer = setTimeout(() => fail(timedOut(request)), request.timeoutMs)
     if (request.signal !== undefined) {
-      // One signal ends all calls of an app, and Node would warn of a leak from the eleventh on.
+      // All calls of an app may share one signal. 0 turns off Node's warning at eleven listeners.
       node.getBuiltinModule('node:events').setMaxListeners(0, request.signal)
       request.signal.addEventListener('abort', onAbort, { once: true })
     }
@@ -215,6 +221,7 @@ async function exchange(
     else outgoing.end(request.body)
   })
 
+  // Node's own errors, such as ECONNREFUSED, become AGENT_UNREACHABLE.
   return await response.catch((cause: unknown) => {
     if (isEigenxError(cause)) throw cause
     throw unreachable(request, `${request.peer} cannot be reached`, cause)
@@ -233,6 +240,7 @@ function readResponse(
   let bodyStream: Incoming | undefined
   limitFraming(
     outgoing,
+    // The body so far: what `data` events have delivered, and what the stream still buffers.
     () => bodyBytes + (bodyStream?.readableLength ?? 0),
     (limit) => fail(tooLarge(request, limit, 'bytes of HTTP framing')),
   )
