@@ -31,6 +31,7 @@ import type { Session, Sessions } from './sessions.ts'
 
 export const OPERATOR_TIMEOUT_MS = 5_000
 const MAX_RESPONSE_BYTES = 256 * 1024
+const NONCE_BYTES = 12
 
 const hex = z.templateLiteral(['0x', z.string()])
 const code = z.custom<ErrorCode>(
@@ -64,6 +65,7 @@ type Exchanged = { session: Session | undefined; body: Uint8Array; response: Htt
 /** A request with the operator's entry for it. */
 type Item = { request: SignedDelegation } & DelegateResponse['answers'][number]
 
+/** A sealed request's results are encrypted to its reader. The manager decrypts all others. */
 export const isSealed = ({ targetPubKey }: SignedDelegation): boolean =>
   targetPubKey.startsWith(SEALED_PREFIX)
 
@@ -88,7 +90,7 @@ export async function requestPartials(
     deps.sessions.forget(address)
     return isRetry ? refuseAll(batch, refusal) : requestPartials(deps, operator, batch, table, true)
   } catch (error) {
-    return refuseAll(batch, explainError(deps, address, error))
+    return refuseAll(batch, explainAndReportError(deps, address, error))
   }
 }
 
@@ -133,9 +135,10 @@ function verifyResponse(
   const parsed = ResponseSchema.safeParse(tryJson(response.body)).data
   if (parsed?.answers.length !== batch.length) return refuseAsFaulty('sent a malformed response')
 
-  // Other operators have already completed every request.
+  // Other operators have already completed every request, so no outcome is needed.
   if (batch.every(({ isDone }) => isDone)) return []
 
+  // The results for the manager arrive in one ciphertext, `parsed.batch`, with one proof for all.
   const items = batch.map(({ request }, i): Item => ({ request, ...parsed.answers[i] }))
   const isEncryptedToManager = ({ request, error }: Item): boolean =>
     session !== undefined && error === undefined && !isSealed(request)
@@ -165,16 +168,21 @@ function assignOutcomes(
 
   return items.map(({ request, error, sealed }) => {
     if (error !== undefined) return { operator, code: error, message: 'refused' }
+    // Without a session, `partials` is empty.
     if (!isSealed(request)) return unassigned.shift() ?? noSession
 
     // With a wrong length, the reader could not split the concatenated ciphertexts.
-    const block = bytesOf(sealed ?? '')
-    if (block.length === blockBytesFor(request)) return block
+    const ciphertext = bytesOf(sealed ?? '')
+    if (ciphertext.length === rsaCiphertextLength(request)) return ciphertext
     return reportFault(deps, operator, 'sent no valid ciphertext for the reader')
   })
 }
 
-function explainError(deps: PartialsDeps, operator: Address, error: unknown): OperatorRefusal {
+function explainAndReportError(
+  deps: PartialsDeps,
+  operator: Address,
+  error: unknown,
+): OperatorRefusal {
   if (isEigenxError(error, 'PEER_UNAUTHENTICATED'))
     return { operator, code: error.code, message: error.shortMessage }
 
@@ -191,14 +199,15 @@ function reportFault(deps: PartialsDeps, operator: Address, message: string): Op
 
 const refuseAll = (batch: Batch, refusal: OperatorRefusal): Outcome[] => batch.map(() => refusal)
 
-function blockBytesFor({ targetPubKey }: SignedDelegation): number | undefined {
+function rsaCiphertextLength({ targetPubKey }: SignedDelegation): number | undefined {
   const spki = bytesOf(targetPubKey.slice(SEALED_PREFIX.length))
   return unlessRefused(() => parseRsaPublicKeyDer(spki).bits / 8)
 }
 
+/** The plaintext is `count` points, then their proof. @returns `undefined` if the batch is invalid. */
 function decryptBatch(
   key: Uint8Array | undefined,
-  request: Uint8Array,
+  requestHash: Uint8Array,
   batch: Hex | undefined,
   count: number,
 ) {
@@ -207,17 +216,19 @@ function decryptBatch(
   const bytes = bytesOf(batch ?? '')
   let plain: Uint8Array
   try {
-    plain = gcm(key, bytes.subarray(0, 12), request).decrypt(bytes.subarray(12))
+    plain = gcm(key, bytes.subarray(0, NONCE_BYTES), requestHash).decrypt(
+      bytes.subarray(NONCE_BYTES),
+    )
   } catch {
     return undefined
   }
 
-  const end = count * POINT_BYTES
-  if (plain.length !== end + PROOF_BYTES) return undefined
+  const proofOffset = count * POINT_BYTES
+  if (plain.length !== proofOffset + PROOF_BYTES) return undefined
   const partials = Array.from({ length: count }, (_, i) =>
     plain.subarray(i * POINT_BYTES, (i + 1) * POINT_BYTES),
   )
-  return { partials, proof: plain.subarray(end) }
+  return { partials, proof: plain.subarray(proofOffset) }
 }
 
 const bytesOf = (text: string) => parseHex(text) ?? new Uint8Array()

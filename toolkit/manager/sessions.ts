@@ -45,30 +45,34 @@ export type SessionsDeps = {
   logFailure: FailureLog
 }
 
-/** An operator's response to a session request, and until when it holds. */
+/** An operator's session and its expiry. No `session`: the operator serves only sealed requests. */
 type Lease = { session: Session | undefined; expiresMs: number }
 
 export function createSessions(deps: SessionsDeps): Sessions {
   const { now, logFailure } = deps
   const evidence = cacheEvidence(deps)
   const leases = new Map<Address, Lease>()
-  const renewals = new Map<Address, Promise<Lease>>()
+  const pendingRenewals = new Map<Address, Promise<Lease>>()
 
   async function sessionOf(operator: OperatorEndpoint): Promise<Session | undefined> {
+    // A missing lease counts as expired.
     const { session, expiresMs = 0 } = leases.get(operator.address) ?? {}
     const isRenewalDue = now() >= expiresMs - RENEW_BEFORE_MS
     if (!isRenewalDue) return session
 
-    // New evidence needs a new RSA key, which can take longer than a read may wait.
-    const renewal = renewals.get(operator.address) ?? renew(operator)
+    // Renew in the background while the lease is valid: new evidence needs a new RSA key, which can
+    // take longer than a request may wait.
+    const renewal = pendingRenewals.get(operator.address) ?? renew(operator)
     const isStillValid = now() < expiresMs
     return isStillValid ? session : (await renewal).session
   }
 
   function renew(operator: OperatorEndpoint): Promise<Lease> {
     const { address } = operator
-    const renewal = openSession(deps, operator, evidence).finally(() => renewals.delete(address))
-    renewals.set(address, renewal)
+    const renewal = openSession(deps, operator, evidence).finally(() =>
+      pendingRenewals.delete(address),
+    )
+    pendingRenewals.set(address, renewal)
 
     renewal.then(
       (lease) => leases.set(address, lease),
