@@ -66,24 +66,27 @@ export async function makeDealing(
   const attemptId = attemptIdOf(domain, terms)
 
   // Two shares dealt with the same randomness would reveal their difference, and two dealings with
-  // the same ephemeral key would reveal that key.
+  // the same ephemeral key would reveal that key. So the randomness depends on what is dealt.
   const dealtShare =
     currentShare === undefined ? new Uint8Array() : group.serializeScalar(currentShare)
   const material = concatBytes(seed, Uint8Array.of(Number(imported)), dealtShare)
-  const stream = (label: string) => seedStream(material, attemptId, label)
-  const constant = currentShare ?? randomScalar(stream('constant'))
-  const polynomial = randomPolynomial(constant, terms.threshold - 1, stream('polynomial'))
-  const ephemeral = markedEphemeralSecret(stream('ephemeral'))
+  const rngFor = (label: string) => seedStream(material, attemptId, label)
+
+  // The polynomial's constant term is the secret that is dealt.
+  const constant = currentShare ?? randomScalar(rngFor('constant'))
+  const polynomial = randomPolynomial(constant, terms.threshold - 1, rngFor('polynomial'))
+  const ephemeral = markedEphemeralSecret(rngFor('ephemeral'))
   await pause()
 
   const context = dealingContext(attemptId, dealer)
   const sealedShareFor = (member: Member): Uint8Array => {
+    // Shares are listed by position, so a member that gets none has zeros in its place.
     if (isAbsent(member)) return new Uint8Array(SEALED_SHARE_BYTES)
-    const shared = diffieHellman(ephemeral, member.encryptionKey)
+    const sharedSecret = diffieHellman(ephemeral, member.encryptionKey)
     // The terms were verified, but an invalid key must not prevent dealing to the other members.
-    if (shared === undefined) return new Uint8Array(SEALED_SHARE_BYTES)
+    if (sharedSecret === undefined) return new Uint8Array(SEALED_SHARE_BYTES)
     const share = evaluatePolynomial(polynomial, operatorX(member.address))
-    return sealShare(group, shared, { attemptId, dealer, recipient: member.address }, share)
+    return sealShare(group, sharedSecret, { attemptId, dealer, recipient: member.address }, share)
   }
 
   // The Feldman commitment, against which each recipient verifies its share.
@@ -107,10 +110,11 @@ export async function makeDealing(
     dealer,
     commitment: points.map(serializePoint),
     ephemeral: ristrettoPublicKey(ephemeral),
-    // No output in the log has the public share of a fresh or an imported secret.
+    // No output in the log has the public share of a fresh or an imported secret, so the dealer
+    // proves that it knows the secret.
     constantProof:
       isGenesis(terms) || imported
-        ? proveConstant(group, constant, context, randomScalar(stream('constant-proof')))
+        ? proveConstant(group, constant, context, randomScalar(rngFor('constant-proof')))
         : new Uint8Array(0),
     shares,
   }

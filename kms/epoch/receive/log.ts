@@ -33,18 +33,20 @@ const CHECKPOINT_POLLS = 3
 export const CATCHING_UP =
   'Catching up with the EpochLog: no checkpoint is available, so it is replayed'
 
-export async function readLog(cache: EpochCache, heads: PendingResolver): Promise<void> {
+export async function readLog(cache: EpochCache, resolver: PendingResolver): Promise<void> {
   const { runtime } = cache
   const { deps } = runtime
-  const isUndecided = (await skipToCheckpoint(cache, heads)) === 'undecided'
-  if (isUndecided && !heads.isBehind && heads.waited++ < CHECKPOINT_POLLS) return
+  // Undecided: the peers do not agree on a checkpoint yet, but may in a few polls.
+  const isUndecided = (await skipToCheckpoint(cache, resolver)) === 'undecided'
+  if (isUndecided && !resolver.isBehind && resolver.waited++ < CHECKPOINT_POLLS) return
 
   const { log, through } = runtime.state()
+  // `through` is the last block that was applied, and negative before the first.
   const from = through < 0n ? deps.fromBlock : through + 1n
   const [snapshot, operators] = await Promise.all([
     deps.log.read(from, isUrgent(runtime) ? 'urgent' : 'idle').catch((error: unknown) => {
       // A checkpoint gets past events that the providers have pruned.
-      heads.isBehind ||= mayLackHistory(error)
+      resolver.isBehind ||= mayLackHistory(error)
       throw error
     }),
     deps.membership.current(),
@@ -54,10 +56,12 @@ export async function readLog(cache: EpochCache, heads: PendingResolver): Promis
   // A lagging provider must not roll back final entries.
   if (snapshot.finalized.number < through) return
   cache.final = snapshot.finalized.number
-  heads.isBehind = true
+  // Stays set if anything below throws, so that the next poll looks for a checkpoint.
+  resolver.isBehind = true
 
   // Evaluate the final events. Old winners are dropped after each block, so a replay stays small.
   const finalTime = snapshot.finalized.timestamp
+  // A partial snapshot is one slice of a replay. A quota exists only under a flood of junk entries.
   const quota = snapshot.partial === undefined ? quotaFor(cache, snapshot.entries) : undefined
   const finalEvents = {
     quota,
@@ -66,11 +70,12 @@ export async function readLog(cache: EpochCache, heads: PendingResolver): Promis
     operatorSet: operators,
     toHead: snapshot.partial === undefined ? snapshot.entries : undefined,
   }
+  // The log after the last block that was fully evaluated.
   const progress: { log: LogState; block?: BlockRef } = { log }
   let final: LogState
   try {
-    final = await resolve(cache, log, finalEvents, heads.finalSets, (part, block) => {
-      const state = { ...runtime.state(), log: part, finalTime }
+    final = await resolve(cache, log, finalEvents, resolver.finalSets, (logSoFar, block) => {
+      const state = { ...runtime.state(), log: logSoFar, finalTime }
       const { options, operator } = runtime.self
       progress.log = dropOldWinners(options, state, deps.clock(), cache.confirmations, operator)
       progress.block = block
@@ -79,22 +84,23 @@ export async function readLog(cache: EpochCache, heads: PendingResolver): Promis
   } catch (error) {
     // An entry that cannot be evaluated yet blocks only later ones. Store the progress, so that the
     // next poll resumes there.
-    if (quota === undefined) heads.finalSets.clear()
-    if (progress.block !== undefined) await follow(cache, progress.log, progress.block)
+    if (quota === undefined) resolver.finalSets.clear()
+    if (progress.block !== undefined) await applyFinalLog(cache, progress.log, progress.block)
     throw error
   }
 
   // An entry that the quota has deferred may still change the result.
   const isProvisional = quota?.hasDeferred === true
-  if (!isProvisional) heads.finalSets.clear()
+  if (!isProvisional) resolver.finalSets.clear()
   if (snapshot.partial !== undefined) {
-    if (snapshot.partial.through !== undefined) await follow(cache, final, snapshot.partial.through)
+    if (snapshot.partial.through !== undefined)
+      await applyFinalLog(cache, final, snapshot.partial.through)
     throw new EigenxError('CHAIN_UNAVAILABLE', CATCHING_UP, { needed: 1, got: 0 })
   }
 
   // Evaluate the events that a reorg can still remove. They reach the view, and not the store.
   const [pending] = await Promise.allSettled([
-    heads.resolve(cache, final, {
+    resolver.resolve(cache, final, {
       quota,
       operatorSet: operators,
       entries: snapshot.entries.filter((entry) => !isFinal(entry)),
@@ -115,14 +121,14 @@ export async function readLog(cache: EpochCache, heads: PendingResolver): Promis
       keys: newestKeys(cache),
     })
 
-  if (!isProvisional) await follow(cache, final, snapshot.finalized)
-  else if (progress.block !== undefined) await follow(cache, progress.log, progress.block)
+  if (!isProvisional) await applyFinalLog(cache, final, snapshot.finalized)
+  else if (progress.block !== undefined) await applyFinalLog(cache, progress.log, progress.block)
   // Thrown last, so that a pending entry that cannot be evaluated does not block final ones.
   if (pending.status === 'rejected') throw pending.reason
 
-  heads.isBehind = isProvisional
-  heads.waited = 0
-  if (!isProvisional) heads.postponed = 0
+  resolver.isBehind = isProvisional
+  resolver.waited = 0
+  if (!isProvisional) resolver.postponed = 0
 }
 
 /** Whether this node may have to post an entry or a complaint, depending on what others post. */
@@ -135,26 +141,26 @@ function isUrgent({ state, view }: Runtime): boolean {
 
 async function skipToCheckpoint(
   cache: EpochCache,
-  heads: PendingResolver,
+  resolver: PendingResolver,
 ): Promise<'undecided' | undefined> {
   const { deps, state } = cache.runtime
   const lagSeconds = deps.checkpoints?.lagSeconds
   const { finalTime } = state()
   if (lagSeconds === undefined) return undefined
-  const isDue = (seconds: number): boolean => heads.isBehind || seconds - finalTime > lagSeconds
+  const isDue = (seconds: number): boolean => resolver.isBehind || seconds - finalTime > lagSeconds
   // The clock only saves a request; the chain decides. The read that follows reports a failure.
   if (!isDue(deps.clock() / 1000)) return undefined
   const operatorSet = await deps.membership.current().catch(() => undefined)
   if (operatorSet === undefined || !isDue(operatorSet.block.timestamp)) return undefined
-  const checkpoint = await fetchCheckpoint(cache, operatorSet, heads.origin)
+  const checkpoint = await fetchCheckpoint(cache, operatorSet, resolver.origin)
   if (checkpoint === undefined || checkpoint === 'undecided') return checkpoint
-  await adopt(cache, heads, checkpoint, operatorSet.block)
+  await adopt(cache, resolver, checkpoint, operatorSet.block)
   return undefined
 }
 
 async function adopt(
   cache: EpochCache,
-  heads: PendingResolver,
+  resolver: PendingResolver,
   checkpoint: FetchedCheckpoint,
   final: BlockRef,
 ): Promise<void> {
@@ -181,9 +187,9 @@ async function adopt(
     ({ epoch, output, status }) =>
       status === 'held' && epoch < active.output.epoch && !winners.some((w) => w.hash === output),
   )
-  if (skipsShare && heads.postponed++ < CHECKPOINT_POLLS) return
+  if (skipsShare && resolver.postponed++ < CHECKPOINT_POLLS) return
   advance(cache, 'verifiedEpoch', active)
-  await follow(cache, { ...checkpoint.log, winners }, checkpoint.through)
+  await applyFinalLog(cache, { ...checkpoint.log, winners }, checkpoint.through)
   const detail = {
     block: Number(checkpoint.through.number),
     originVerified: checkpoint.isOriginVerified,
@@ -192,7 +198,7 @@ async function adopt(
 }
 
 /** Stores the final log up to a block. */
-async function follow(cache: EpochCache, log: LogState, block: BlockRef): Promise<void> {
+async function applyFinalLog(cache: EpochCache, log: LogState, block: BlockRef): Promise<void> {
   const { runtime } = cache
   const { log: before, attempts } = runtime.state()
   reportNewWinner(runtime, before, log)

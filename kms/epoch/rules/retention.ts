@@ -54,7 +54,7 @@ export function prune(
   // A candidate cannot win once a final block lies past its deadline.
   const undecided = state.attempts.filter((attempt) => attempt.terms.epoch >= openEpoch)
   const attempts = undecided.map((attempt) => dropExpiredCandidates(attempt, state.finalTime))
-  const expired = new Set(
+  const expiredCandidates = new Set(
     [...undecided.flatMap(({ candidates }) => candidates), ...state.abandoned]
       .filter(({ postBy }) => postBy < state.finalTime)
       .map(({ hash }) => hash),
@@ -65,7 +65,7 @@ export function prune(
     log,
     attempts,
     abandoned: state.abandoned.filter(
-      ({ epoch, hash }) => epoch >= openEpoch && !expired.has(hash),
+      ({ epoch, hash }) => epoch >= openEpoch && !expiredCandidates.has(hash),
     ),
     // A complaint can still void the last winner until that winner is settled.
     complaints: state.complaints.filter(
@@ -74,7 +74,8 @@ export function prune(
         (last !== undefined && epoch === last.output.epoch && !isSettled(last, state)),
     ),
     shares: state.shares.filter(
-      ({ epoch, output }) => (epoch >= openEpoch && !expired.has(output)) || isWinner(log, output),
+      ({ epoch, output }) =>
+        (epoch >= openEpoch && !expiredCandidates.has(output)) || isWinner(log, output),
     ),
     leaves: state.leaves.filter((leave) => isRetained(leave, state.finalTime)),
   }
@@ -82,7 +83,7 @@ export function prune(
   const lists = ['attempts', 'abandoned', 'complaints', 'shares', 'leaves'] as const
   const dropped =
     winners.length < state.log.winners.length ||
-    expired.size > 0 ||
+    expiredCandidates.size > 0 ||
     lists.some((list) => kept[list].length < state[list].length)
   if (!dropped) return { state, writes: [], dropped }
 

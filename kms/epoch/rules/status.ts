@@ -71,13 +71,15 @@ export function epochStatus(
   now: number,
   since: Partial<Record<'due' | 'repeated' | 'leave', number | undefined>> = {},
 ) {
+  // A time that is not set is not long ago.
   const isLongAgo = (at: number = now): boolean => now - at > STALLED_TIMEOUTS * options.attemptMs
   const settled = state.log.winners.findLast((winner) => isSettled(winner, state))
   const phase = phaseOf(state, view)
   const openedAt = state.opened?.epoch === state.log.nextEpoch ? state.opened.at : undefined
 
+  // `view.pending` includes the entries that are not final yet; `state.log` does not.
   const newest = lastWinner(view.pending) ?? lastWinner(state.log)
-  const last = lastWinner(state.log)
+  const lastFinal = lastWinner(state.log)
   const awaitsActivation = newest !== undefined && newest.output.activateAt > now / 1000
 
   return {
@@ -102,8 +104,8 @@ export function epochStatus(
      * keys triggers one.
      */
     nextEpochAt:
-      options.reshareSeconds > 0 && last !== undefined
-        ? last.output.activateAt + options.reshareSeconds
+      options.reshareSeconds > 0 && lastFinal !== undefined
+        ? lastFinal.output.activateAt + options.reshareSeconds
         : undefined,
     /**
      * Unix seconds at which the newest output in the log, final or not, becomes active; `undefined`
@@ -133,7 +135,7 @@ function membersStatus(
   options: Pick<EpochOptions, 'admission' | 'named' | 'exactMembers'>,
 ) {
   const { leastMembers, newcomerSeconds } = admissionOf(options, log)
-  const coming = nextCommittee(options, log, view)
+  const nextMembers = nextCommittee(options, log, view)
   const at = view.operators?.block.timestamp ?? 0
   const waitingLeaves = (view.waitingLeaves ?? []).map(({ operator }) => operator)
   const tenures = [...(lastWinner(log)?.tenures ?? [])]
@@ -147,20 +149,25 @@ function membersStatus(
       .filter(([, since]) => since + newcomerSeconds > at)
       .map(([address]) => address),
     /** Registered operators that the newcomer limit excludes from the next epoch. */
-    waiting: eligibleOperators(view).filter((address) => !coming.includes(address)),
+    waiting: eligibleOperators(view).filter((address) => !nextMembers.includes(address)),
     /** How many more operators must register before there can be another epoch. */
-    membersMissing: view.operators === undefined ? 0 : Math.max(0, leastMembers - coming.length),
+    membersMissing:
+      view.operators === undefined ? 0 : Math.max(0, leastMembers - nextMembers.length),
     /**
      * Members of the next epoch that are not in `epoch.members`. This operator joins no epoch with
      * them.
      */
-    unnamed: coming.filter((address) => options.named?.includes(address) === false),
+    unnamed: nextMembers.filter((address) => options.named?.includes(address) === false),
     /** How the next epoch's members differ from `epoch.exact_members`, if that is set. */
     ...(options.exactMembers &&
       view.operators && {
-        listDifference: compareWithList(options.exactMembers, coming, view.operators.operators),
+        listDifference: compareWithList(
+          options.exactMembers,
+          nextMembers,
+          view.operators.operators,
+        ),
       }),
-    removals: removalStatus(log, view, coming),
+    removals: removalStatus(log, view, nextMembers),
   }
 }
 
@@ -204,6 +211,7 @@ function participationOf({ attempts, log }: NodeState, phase: Phase) {
 
 /** An epoch waits only seconds for unreachable members, so usually only its output reveals them. */
 function absentFromLastOutput({ winners }: NodeState['log']): Address[] {
+  // The dealers are the previous output's members. With only one output, its own members count.
   const [newest, before = newest] = winners.slice(-2).reverse()
   const dealt = newest?.output.dealings.map(({ dealer }) => dealer)
   const members = newest?.output.members.map(({ address }) => address)
