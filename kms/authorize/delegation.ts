@@ -50,6 +50,10 @@ import type { DecisionDeps } from './types.ts'
 const MINUTE_MS = 60_000
 /** Per tenant. */
 const MAX_SEEN = 16_384
+/** One for its managers, and one for all others. */
+const QUOTAS_PER_TENANT = 2
+/** To `keys.at`, the time 0 means now. */
+const ACTIVE_VERSION = 0
 
 /** A delegation tenant, with this operator's share of its key. */
 export type DelegationTenant = {
@@ -74,6 +78,7 @@ type TenantState = DelegationTenant & {
   limiter: RateLimiter
 }
 type KeyVersion = ReturnType<KeyService['at']>
+/** `isSealed`: the partial decryption is encrypted to the reader, even in a manager's session. */
 type AuthorizedRequest = { point: Uint8Array; recipient: RsaPublicKey; isSealed: boolean }
 /** The verdict on one request of a batch. */
 type Verdict = AuthorizedRequest | ErrorCode
@@ -83,33 +88,35 @@ type ManagerBatch = { points: Uint8Array[]; partials: Uint8Array[] }
 export type Delegations = ReturnType<typeof createDelegations>
 
 export function createDelegations({ operator, tenants, decision, now }: DelegationDeps) {
-  const states = tenants.map(
+  const tenantStates = tenants.map(
     (tenant): TenantState => ({
       ...tenant,
       seen: new LruMap(MAX_SEEN),
-      limiter: createRateLimiter(MINUTE_MS, 2),
+      limiter: createRateLimiter(MINUTE_MS, QUOTAS_PER_TENANT),
     }),
   )
   const managers = tenants.flatMap((tenant) => tenant.managers)
   const sessions = createSessions(managers, decision, now)
   const readContract = cacheBriefly(now, (tenant: DelegationTenant) => tenant.read())
-  const requireOwnGateway = createOwnGatewayCheck(states, readContract)
+  const requireOwnGateway = createOwnGatewayCheck(tenantStates, readContract)
 
   /**
    * @param body - The raw request, to which a session's response is bound as associated data.
    * @throws EigenxError for a failure that affects the whole batch
    */
   const respond = async (request: DelegateRequest, body: Uint8Array) => {
-    const tenant = findTenant(states, request)
+    const tenant = findTenant(tenantStates, request)
+    // Only a tenant's managers, which are attested pods, have sessions.
     const session =
       request.session === undefined
         ? undefined
         : await sessions.authenticate(request.session, tenant.managers)
-    const waitMs = tenant.limiter.wait(payerOf(session), now())
+    const waitMs = tenant.limiter.wait(quotaOf(session), now())
     if (waitMs > 0) throw rateLimited(waitMs)
 
     const { publicKey, gateway } = await readContract(tenant)
-    const key = tenant.keys.at(request.version ?? 0)
+    const key = tenant.keys.at(request.version ?? ACTIVE_VERSION)
+    // A tenant's `mpk` is a secp256k1 point, padded with zeros.
     if (publicKey !== toHex(key.output.mpk.subarray(0, POINT_BYTES)))
       throw refused('key', 'The contract names another key, or is changing it.')
     await requireOwnGateway(tenant, gateway)
@@ -139,7 +146,7 @@ function findTenant(
 }
 
 /** Which of a tenant's two quotas a request counts against. */
-const payerOf = (session: Session | undefined): string =>
+const quotaOf = (session: Session | undefined): string =>
   session === undefined ? 'others' : 'managers'
 
 /** Verifies each request of a batch, and charges it to the tenant's quota. */
@@ -153,21 +160,24 @@ async function authorizeEach(
   now: () => number,
 ): Promise<Verdict[]> {
   const { limiter, secretsPerMinute } = tenant
-  const payer = payerOf(session)
+  const quota = quotaOf(session)
+  const costPerSecretMs = MINUTE_MS / secretsPerMinute
   const signerOf = createSignerRecovery(chainId)
 
   const verdicts: Verdict[] = []
   for (const signed of requests) {
-    const verdict = await verifyAuthorization(signed, signerOf(signed), gateway).catch(codeOf)
-    const isAuthorized = typeof verdict !== 'string'
+    const verdict = await verifyAuthorization(signed, signerOf(signed), gateway).catch(
+      refusalCodeOrRethrow,
+    )
+    const isAuthorized = !isRefusal(verdict)
 
     // A tenant is also charged for invalid requests that its managers forward.
     const isChargeable = session !== undefined || isAuthorized
-    const isOverQuota = isChargeable && limiter.wait(payer, now()) > 0
-    if (isChargeable && !isOverQuota) limiter.take(payer, MINUTE_MS / secretsPerMinute, now())
+    const isOverQuota = isChargeable && limiter.wait(quota, now()) > 0
+    if (isChargeable && !isOverQuota) limiter.take(quota, costPerSecretMs, now())
     verdicts.push(isOverQuota ? 'RATE_LIMITED' : verdict)
 
-    // Yield, so that key requests wait for one signature check and not for 64.
+    // Yield, so that key requests wait for one signature check and not for the whole batch.
     await setImmediate()
   }
   return verdicts
@@ -190,7 +200,7 @@ async function buildResponse(
   const answers: DelegateResponse['answers'] = []
   const batch: ManagerBatch = { points: [], partials: [] }
   for (const verdict of verdicts) {
-    if (typeof verdict === 'string') answers.push({ error: verdict })
+    if (isRefusal(verdict)) answers.push({ error: verdict })
     else if (verdict.isSealed || session === undefined) answers.push(sealToReader(verdict))
     else {
       // An empty answer stands for the next entry of the batch.
@@ -241,15 +251,18 @@ async function verifyAuthorization(
   if (signer !== gateway)
     throw refused('gateway', 'The signer is not the gateway that the contract names.')
   const point = parseHex(ephemeralPubKey) ?? new Uint8Array()
+  // Throws unless the bytes are a curve point.
   parseDelegationPoint(point)
   const isSealed = targetPubKey.startsWith(SEALED_PREFIX)
   const target = isSealed ? targetPubKey.slice(SEALED_PREFIX.length) : targetPubKey
   return { point, recipient: parseRsaPublicKeyDer(parseHex(target) ?? new Uint8Array()), isSealed }
 }
 
+const isRefusal = (verdict: Verdict): verdict is ErrorCode => typeof verdict === 'string'
+
 const hashOf = (text: string): Hash32 => toHex(createHash('sha256').update(text).digest())
 
-function codeOf(thrown: unknown): ErrorCode {
+function refusalCodeOrRethrow(thrown: unknown): ErrorCode {
   const error = asEigenxError(thrown)
   if (isEigenxError(error, 'INTERNAL')) throw thrown
   return error.code

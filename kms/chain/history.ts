@@ -47,7 +47,7 @@ export function createHistoryProbe(
     }
     const { block, needsState } = origin
     const access = { reader, source, span: { blocks: 1n, successes: 0 } }
-    const [first] = (await readPageBefore(access, block, block).catch(unlessPruned)) ?? []
+    const [first] = (await readPageBefore(access, block, block).catch(rethrowUnlessPruned)) ?? []
     if (first === undefined) {
       // Providers that also fail for a recent block have an outage.
       await readEntriesAt(reader, source, (await reader.latestBlock()).number)
@@ -85,9 +85,9 @@ export async function hasStateOf(
   to: Address,
   block: Pick<BlockRef, 'hash'>,
 ): Promise<boolean> {
-  return (await reader.call({ to, data: '0x', block }).catch(unlessPruned)) !== undefined
+  return (await reader.call({ to, data: '0x', block }).catch(rethrowUnlessPruned)) !== undefined
 }
 
-export function unlessPruned(error: unknown): undefined {
+export function rethrowUnlessPruned(error: unknown): undefined {
   if (!mayLackHistory(error)) throw error
 }

@@ -264,15 +264,17 @@ async function sendUntilMined(
       throw failed(what, `${cannotPay(context)}: it needs a balance of ${needed} ETH`)
     }
 
-    // Whatever the providers returned, an earlier transaction may have been mined meanwhile.
+    // A pending transaction gets time to be mined. Otherwise the next round follows after one poll.
     const isPending = wasEverAccepted && outcome !== 'underpriced'
     const waitMs = isPending ? context.replaceAfterMs : context.pollMs
     const until = Math.min(now() + waitMs, deadline)
+    // Whatever the providers returned, an earlier transaction may have been mined meanwhile.
     const mined = await waitForReceipt(context, [...sentHashes], until, signed)
     if (mined?.status === 'success') return mined.hash
     if (mined !== undefined) throw failed(what, 'its transaction reverted')
 
     if (outcome === 'nonce-too-low') {
+      // The nonce was still open in an earlier round, and none of our transactions has a receipt.
       if (wasEverAccepted || isNonceOccupied)
         throw failed(what, 'another transaction took its nonce')
       // The provider that returned the nonce lagged behind the one that got the transaction.
@@ -281,6 +283,7 @@ async function sendUntilMined(
       // The account or the providers do not allow a higher fee now. Keep the pending transaction.
       fees = acceptedFees
     } else if (fees.maxFeePerGas < feeCeiling && raises < MAX_RAISES) {
+      // Underpriced, or accepted but not mined: offer more.
       raises++
       fees = raiseFees(fees, feeCeiling)
     }

@@ -90,41 +90,45 @@ async function runChecks(
   config: KmsConfig,
   keys: OperatorKeys,
 ): Promise<ChecklistItem[]> {
-  const chain = await attempt('a quorum of RPC providers responds', () => deps.reader.latestBlock())
-  if (!chain.done) return [chain, ...checkProviders(deps.reader, config)]
+  const rpc = await attempt('a quorum of RPC providers responds', () => deps.reader.latestBlock())
+  if (!rpc.done) return [rpc, ...checkProviders(deps.reader, config)]
   const supported = await attempt('the chain can host the epoch log', () =>
     requireSupportedChain(deps.reader),
   )
-  if (!supported.done) return [chain, supported]
+  if (!supported.done) return [rpc, supported]
 
-  const log = await checkEpochLog(deps.reader, config)
-  if (BigInt(config.contracts.avs) === 0n) return [chain, log, NO_AVS]
+  const epochLog = await checkEpochLog(deps.reader, config)
+  const isAvsUnset = BigInt(config.contracts.avs) === 0n
+  if (isAvsUnset) return [rpc, epochLog, NO_AVS]
   const finalityProblems = await checkFinalState(deps.reader, config)
-  if (finalityProblems.length > 0) return [chain, log, ...finalityProblems]
+  if (finalityProblems.length > 0) return [rpc, epochLog, ...finalityProblems]
 
-  const set = await deps.membership.current().catch(refusalAsNothing('OPERATOR_SET_INVALID'))
-  const wrongKey = findWrongSigningKey(set, { ...keys, address: config.operator.address })
+  const operatorSet = await deps.membership
+    .current()
+    .catch(refusalAsNothing('OPERATOR_SET_INVALID'))
+  const wrongKey = findWrongSigningKey(operatorSet, { ...keys, address: config.operator.address })
   if (wrongKey !== undefined)
-    return [chain, log, { done: false, text: wrongKey, next: USE_REGISTERED_KEY }]
+    return [rpc, epochLog, { done: false, text: wrongKey, next: USE_REGISTERED_KEY }]
 
-  const registeredUrl = await checkRegisteredUrl(deps.reader, config, set)
+  const registeredUrl = await checkRegisteredUrl(deps.reader, config, operatorSet)
   const running = await checkRunning(deps, config, keys)
-  const { quorum, service, report } = await checkService(deps, config)
-  const logProblems = log.done ? await checkLogReading(deps, config, report) : []
+  const { quorum: keyAvailability, service, report } = await checkService(deps, config)
+  const logProblems = epochLog.done ? await checkLogReading(deps, config, report) : []
   const headers = await checkHeaders(deps.reader, config)
   if (logProblems.length > 0) {
     const providers = checkProviders(deps.reader, config)
-    return [chain, log, ...registeredUrl, ...logProblems, ...headers, ...providers, running]
+    return [rpc, epochLog, ...registeredUrl, ...logProblems, ...headers, ...providers, running]
   }
 
-  // Below the threshold no share can be confirmed, so the checks would wrongly report a missing
-  // one.
+  // While too few members hold a key, no share of it can be confirmed, so `checkJoin` would
+  // wrongly report this operator's share as missing.
   const joining = await checkJoin(deps, keys, {
-    withShares: !quorum.some(hasFailed),
+    withShares: !keyAvailability.some(hasFailed),
     publicUrl: config.listen.publicUrl,
   })
   const members = await readMembers(deps, await deps.reader.latestBlock())
   const isRegistered = members.includes(keys.signer.operator)
+  // "Register" is the wrong advice if that is under way, or needs a key that is not here.
   for (const step of joining)
     if (step.next === REGISTER) step.next = adviseOnRegistration(keys, isRegistered)
 
@@ -135,19 +139,20 @@ async function runChecks(
   const history = await checkHistory(deps.reader, config)
   const collateral = await checkCollateral(config)
 
-  // The first failure in this list becomes the user's next step.
+  // The first failure in this list becomes the user's next step, so causes precede their effects:
+  // `dependencies.first` has the clock and the RPC providers.
   return [
-    chain,
+    rpc,
     ...registeredUrl,
     ...dependencies.first,
-    log,
+    epochLog,
     ...apps,
     ...history,
     ...headers,
     balance,
     running,
     ...allowed,
-    ...quorum,
+    ...keyAvailability,
     ...joining,
     ...service,
     ...collateral,
@@ -160,6 +165,7 @@ async function checkEpochLog(reader: ChainReader, config: KmsConfig): Promise<Ch
   const log = await attempt(`the epoch log is at ${epochLog}`, () =>
     requireEpochLog(reader, epochLog),
   )
+  // `deploy-log` helps only if it would deploy to the configured address.
   if (!log.done && epochLog === logDeployment(epochLog).address)
     log.next = 'eigenx-tee kms deploy-log'
   return log
@@ -189,6 +195,7 @@ function adviseOnRegistration(keys: OperatorKeys, isRegistered: boolean): string
   return `On the machine that has the key of the account ${operator}, run \`${REGISTER}\` with --key-file. That account needs ETH too.`
 }
 
+/** A check that passes unless `work` throws. The error's message becomes the next step. */
 async function attempt(text: string, work: () => Promise<unknown>): Promise<ChecklistItem> {
   try {
     await work()

@@ -12,7 +12,13 @@ import { findKeyReport, type KeyReport, type StatusReport } from '../telemetry/r
 import { checkTolerance } from './doctor-health.ts'
 import { describeRecovery, fetchReport, findReshareProblems } from './status-actions.ts'
 
-/** `quorum` comes before this operator's own share, which depends on it. */
+const TRAILING_SLASHES = /(?<!\/)\/+$/
+
+/**
+ * @returns `quorum`: whether the database is up and enough members hold each key. The checklist
+ * shows these before this operator's own share, which depends on them. `service`: all other checks.
+ * `report`: the status of the running process, if it responds.
+ */
 export async function checkService(
   deps: MembershipDeps,
   config: KmsConfig,
@@ -21,7 +27,7 @@ export async function checkService(
   const report =
     publicUrl === undefined
       ? undefined
-      : await fetchReport(publicUrl.replace(/(?<!\/)\/+$/, '')).catch(refusalAsNothing())
+      : await fetchReport(publicUrl.replace(TRAILING_SLASHES, '')).catch(refusalAsNothing())
   const policy = checkPolicy(config, report)
   if (report === undefined) return { quorum: [], service: policy }
 
@@ -35,13 +41,14 @@ export async function checkService(
     if (key === undefined) continue
 
     service.push(...checkReshares(name, key))
+    // Without an active epoch there are no shares to count or back up.
     if (key.epoch === null) continue
     quorum.push(checkQuorum(name, key, await countHolders(keyDeps, key.members, key.epoch)))
     service.push(...checkBackup(name, key))
   }
 
-  for (const { operator, shows, isRefused } of report.machines)
-    if (isRefused) service.push(warn(`operator ${operator}: ${shows}: ATTESTATION REJECTED`))
+  for (const { operator, shows: attested, isRefused } of report.machines)
+    if (isRefused) service.push(warn(`operator ${operator}: ${attested}: ATTESTATION REJECTED`))
   service.push(...(await checkTolerance(deps, config, report)))
   return { quorum, service, report }
 }
@@ -66,7 +73,8 @@ function checkProcess(config: KmsConfig, report: StatusReport): ChecklistItem[] 
     text: 'the process is ready',
     next: `It reports: ${report.reasons.join('; ')}.`,
   }
-  if ((report.policyHash ?? fileHash) === fileHash) return [ready]
+  // Earlier versions report no hash.
+  if (report.policyHash === undefined || report.policyHash === fileHash) return [ready]
 
   const outdated = warn(
     'the running process has another attestation policy than this configuration file',
@@ -76,6 +84,7 @@ function checkProcess(config: KmsConfig, report: StatusReport): ChecklistItem[] 
 
 function checkDatabase(report: StatusReport): ChecklistItem[] {
   const outage = describeOutage(report)
+  // Only an operator with replicas has a database server.
   if (report.replica === null) return []
   return [{ done: outage === '', text: 'the database is available', next: outage }]
 }

@@ -1,5 +1,6 @@
 /** `kms restore` and `kms recover`. Loaded only when one of them runs. @module */
 import { randomBytes } from '@noble/hashes/utils.js'
+import { mayLackHistory } from '../../sdk/chain/pruned.ts'
 import type { Address } from '../../sdk/chain/types.ts'
 import { EigenxError, isEigenxError, refusalAsNothing } from '../../sdk/errors.ts'
 import type { CertifiedOutput, Domain } from '../../sdk/protocol/types.ts'
@@ -8,7 +9,7 @@ import {
   describeGap,
   type HistoryGap,
   USE_ARCHIVE,
-  unlessPruned,
+  rethrowUnlessPruned,
 } from '../chain/history.ts'
 import { loadKmsConfig } from '../config/load.ts'
 import type { KmsConfig } from '../config/operator-toml.ts'
@@ -47,9 +48,14 @@ export type RecoverOptions = OpenOptions & {
 
 /** The latest final output of a key, how many other members hold their share, and whether the registry has this operator. */
 type KeyState = { latest: CertifiedOutput; holders: number; isRegistered: boolean }
-/** With a `gap`, an operator that has lost its store can neither replay the log nor get a checkpoint. */
+/**
+ * What the EpochLog says of a key. A `gap` is history that the RPC providers have pruned. With one,
+ * an operator that has lost its store can neither replay the log nor get a checkpoint.
+ */
 type Reading =
-  (KeyState & { gap?: undefined }) | ((KeyState | { latest?: undefined }) & { gap: HistoryGap })
+  | { kind: 'no-key'; gap?: undefined }
+  | { kind: 'unreadable'; gap: HistoryGap }
+  | ({ kind: 'found'; gap?: HistoryGap } & KeyState)
 type Outcome = { ok: boolean; text: string }
 
 const entropy = (): Entropy => ({ rng: randomBytes, nowSeconds: Math.floor(Date.now() / 1000) })
@@ -57,11 +63,11 @@ const entropy = (): Entropy => ({ rng: randomBytes, nowSeconds: Math.floor(Date.
 /** @throws EigenxError KEY_NOT_READY if the restored store is not enough to get a share */
 export async function restore(options: RestoreOptions): Promise<string> {
   const config = await loadKmsConfig(options.config)
-  const key = await readOpeningKey(options)
+  const backupKey = await readOpeningKey(options)
   return withStores(options.config, async (store, { operator, domain }, tenants) => {
     const stores = [{ store, domain }, ...tenants]
-    const { saved, skipped } = await readBackups([options.from], key, operator, stores)
-    await restoreStores(stores, saved, key.how === 'identities' ? entropy() : undefined)
+    const { saved, skipped } = await readBackups([options.from], backupKey, operator, stores)
+    await restoreStores(stores, saved, backupKey.how === 'identities' ? entropy() : undefined)
     return forEachKey(config, stores, skipped, async (target, index) => {
       const own = mergeSaved(target.domain, saved)
       if (!saved.some((found) => found.domain === target.domain))
@@ -70,18 +76,22 @@ export async function restore(options: RestoreOptions): Promise<string> {
       const restored = `Restored the encryption keys${own.imported ? ', the imported share' : ''} and the shares of ${epochs}.`
       try {
         const state = await readKeyState(config, index, own)
-        if (state?.gap !== undefined)
+        if (state.gap !== undefined)
           return {
             ok: false,
             text: `WILL NOT SERVE: ${explainGap(state.gap)} Then start the operator, and run \`kms doctor\`. ${restored} Do not restore again.`,
           }
-        if (state?.isRegistered === false)
+        if (state.kind === 'found' && !state.isRegistered)
           return {
             // An operator that never had a share may restore its keys first, and register later.
             ok: own.shares.length === 0 && options.requireVerified !== true,
             text: `WILL NOT SERVE: ${explainUnregistered(operator, state)} ${restored}`,
           }
-        const { ok, text } = assessRestore(operator, own, state)
+        const { ok, text } = assessRestore(
+          operator,
+          own,
+          state.kind === 'found' ? state : undefined,
+        )
         return { ok, text: `${restored} ${text}` }
       } catch (error) {
         if (!isEigenxError(error)) throw error
@@ -145,11 +155,11 @@ export async function recover(options: RecoverOptions): Promise<string> {
     throw usage('--epoch takes a whole number.')
   const epoch = options.epoch === undefined ? undefined : Number(options.epoch)
   const config = await loadKmsConfig(options.config)
-  const key = await readOpeningKey(options)
+  const backupKey = await readOpeningKey(options)
 
   return withStores(options.config, async (store, { operator, domain }, tenants) => {
     const stores = [{ store, domain }, ...tenants]
-    const { saved, skipped } = await readBackups(options.from, key, operator, stores)
+    const { saved, skipped } = await readBackups(options.from, backupKey, operator, stores)
     const request = { operator, saved, epoch, isForced: options.force === true }
     return forEachKey(config, stores, skipped, (target, index) =>
       recoverKey(config, target, index, request),
@@ -176,13 +186,14 @@ async function recoverKey(
 ): Promise<Outcome> {
   const backup = mergeSaved(domain, saved)
   const state = await readKeyState(config, index, backup)
-  if (state === undefined)
+  const isTenant = index > 0
+  if (state.kind === 'no-key')
     return {
       // A tenant's key may not have been generated yet.
-      ok: index > 0 && backup.shares.length === 0,
+      ok: isTenant && backup.shares.length === 0,
       text: 'The epoch log has no key to recover. Use `kms restore`.',
     }
-  if (state.latest === undefined)
+  if (state.kind === 'unreadable')
     return {
       ok: false,
       text: `NOT REQUESTED: ${explainGap(state.gap)} Then repeat this command.`,
@@ -193,6 +204,7 @@ async function recoverKey(
   if (isKeyAvailable && !isForced) {
     if (!state.isRegistered)
       return { ok: false, text: `WILL NOT SERVE: ${explainUnregistered(operator, state)}` }
+    // An empty store gets what `kms restore` would write.
     if (!(await isInUse(store))) await restoreStores([{ store, domain }], saved, entropy())
     return {
       ok: true,
@@ -216,25 +228,30 @@ async function recoverKey(
   }
 }
 
-/** One key's failure does not stop the others. */
+/**
+ * Runs `work` for the master key and each tenant's key. One key's failure does not stop the others.
+ * @returns A report with a line per key. After a failure, it is thrown as KEY_NOT_READY instead.
+ */
 async function forEachKey(
   config: KmsConfig,
   stores: readonly DomainStore[],
   warnings: readonly string[],
-  work: (key: DomainStore, index: number) => Promise<Outcome>,
+  work: (target: DomainStore, index: number) => Promise<Outcome>,
 ): Promise<string> {
   const lines = [...warnings]
   let isOk = true
-  for (const [index, key] of stores.entries()) {
-    const { ok, text } = await work(key, index).catch((error: unknown): Outcome => {
+  for (const [index, target] of stores.entries()) {
+    const { ok, text } = await work(target, index).catch((error: unknown): Outcome => {
       if (!isEigenxError(error)) throw error
       return { ok: false, text: `${error.shortMessage} ${error.hint ?? ''}`.trim() }
     })
     isOk &&= ok
-    lines.push(`${labelOf(key.domain)}: ${text}`)
+    lines.push(`${labelOf(target.domain)}: ${text}`)
   }
-  const wrongKey = await checkSigningKey(config).catch(refusalAsNothing())
-  if (wrongKey !== undefined) lines.push(`NOT HEALTHY: ${wrongKey}. ${USE_REGISTERED_KEY}`)
+
+  const signingProblem = await checkSigningKey(config).catch(refusalAsNothing())
+  if (signingProblem !== undefined)
+    lines.push(`NOT HEALTHY: ${signingProblem}. ${USE_REGISTERED_KEY}`)
   else if (isOk) return lines.join('\n')
   throw new EigenxError(
     'KEY_NOT_READY',
@@ -252,38 +269,39 @@ async function checkSigningKey(config: KmsConfig): Promise<string | undefined> {
 }
 
 /** @param index - 0 for the master key, then the `[[delegation]]` sections. */
-function readKeyState(
-  config: KmsConfig,
-  index: number,
-  { shares }: SavedKey,
-): Promise<Reading | undefined> {
-  return withChain<Reading | undefined>(config, async (deps) => {
-    const key = deps.tenants?.[index - 1] ?? deps
+function readKeyState(config: KmsConfig, index: number, { shares }: SavedKey): Promise<Reading> {
+  return withChain<Reading>(config, async (deps) => {
+    const tenantDeps = index > 0 ? deps.tenants?.[index - 1] : undefined
+    const keyDeps = tenantDeps ?? deps
     const operatorSet = await deps.membership.current()
     const saved = shares.at(-1)?.output
     const input = {
       ...deps,
-      domain: key.domain,
+      domain: keyDeps.domain,
       operatorSet,
       memory: {},
       masterPublicKey: saved?.mpk,
     }
-    const report = (line: string) => process.stderr.write(`${labelOf(key.domain)}: ${line}\n`)
-    const probeHistory = createHistoryProbe(deps.reader, config.contracts, key.domain)
+    const report = (line: string) => process.stderr.write(`${labelOf(keyDeps.domain)}: ${line}\n`)
+    const probeHistory = createHistoryProbe(deps.reader, config.contracts, keyDeps.domain)
+
     let outputs: readonly CertifiedOutput[]
     try {
-      // If the events are pruned, a checkpoint may still give the latest output.
-      outputs =
-        (saved && (await readLatestOutputs({ ...input, saved }).catch(unlessPruned))) ??
-        (await followWithProgress(input, report)).log.winners
+      // The log's end usually suffices. Otherwise follow the log: even if its events are pruned, a
+      // checkpoint may still give the latest output.
+      const lastTwo =
+        saved && (await readLatestOutputs({ ...input, saved }).catch(rethrowUnlessPruned))
+      outputs = lastTwo ?? (await followWithProgress(input, report)).log.winners
     } catch (error) {
-      unlessPruned(error)
-      const gap = await probeHistory()
-      if (gap === 'complete') throw error
-      return { gap }
+      if (!mayLackHistory(error)) throw error
+      const history = await probeHistory()
+      if (history === 'complete') throw error
+      return { kind: 'unreadable', gap: history }
     }
     const latest = outputs.at(-1)
-    if (latest === undefined) return undefined
+    if (latest === undefined) return { kind: 'no-key' }
+
+    // Until the latest output activates and can no longer be vetoed, an earlier one is in use.
     const { timestamp } = operatorSet.block
     const active =
       outputs.findLast(
@@ -292,12 +310,15 @@ function readKeyState(
     const others = latest.output.members
       .map(({ address }) => address)
       .filter((address) => address !== config.operator.address)
-    const holders = await countHolders(key, others, active.output.epoch)
-    const gap = holders < active.output.threshold ? await probeHistory() : 'complete'
+    const holders = await countHolders(keyDeps, others, active.output.epoch)
+    // Pruned history matters only if too few peers are left to serve a checkpoint.
+    const history = holders < active.output.threshold ? await probeHistory() : 'complete'
+
     // The newest block: a removal that is not final yet will be.
     const registered = await readMembers(deps, await deps.reader.latestBlock())
     const state = { latest, holders, isRegistered: registered.includes(config.operator.address) }
-    return gap === 'complete' ? state : { ...state, gap }
+    if (history === 'complete') return { kind: 'found', ...state }
+    return { kind: 'found', ...state, gap: history }
   })
 }
 

@@ -74,15 +74,15 @@ export async function fetchReport(
 type Rows = readonly Row[]
 type Row = readonly [name: string, text: string | null | undefined]
 
-/** The dependencies that have no row of their own. */
+/** Listed even when they are healthy, because no other row describes them. */
 const LISTED_DEPENDENCIES = ['rpc', 'clock', 'store', 'collateral', 'offsite', 'members']
 
 function describeReport(report: StatusReport): string {
-  const { set, protocol } = report
+  const { set, protocol, platforms: tenants } = report
   const protocolRows: Rows =
     protocol === null ? [['protocol', 'not started']] : describeProtocol(protocol)
   const rows: Rows = [
-    ...describeSet(report),
+    ...describeSetTolerance(report),
     ['status', report.status === 'ready' ? 'ready' : `waiting: ${report.reasons.join('; ')}`],
     ...describeProblems(report),
     ['operator', `${report.operator} on chain ${report.chainId}`],
@@ -95,7 +95,7 @@ function describeReport(report: StatusReport): string {
     ...describeOtherDependencies(report),
     ['dealers', report.dealers.join(' ')],
     ...protocolRows,
-    ...report.platforms.flatMap(describeTenant),
+    ...tenants.flatMap(describeTenant),
     ...report.expiring.map(
       ({ kind, name, expiresAt }): Row => ['expires', `${kind} ${name}: ${isoTime(expiresAt)}`],
     ),
@@ -111,7 +111,7 @@ function describeReport(report: StatusReport): string {
   return sections.map((lines) => lines.join('\n')).join('\n\n')
 }
 
-function describeSet({ set }: StatusReport): Rows {
+function describeSetTolerance({ set }: StatusReport): Rows {
   if (!set) return [['tolerance', 'not reported by this release: run `eigenx-tee network status`']]
   const tolerances = describeTolerances(set).map((summary): Row => ['tolerance', summary])
   const guests = (set.guests ?? []).map((guest): Row => ['guest', describeGuest(guest)])
@@ -171,17 +171,19 @@ const describeKey = ({ keyVersion, ...key }: KeyReport): string =>
 
 function describeProtocol(protocol: NonNullable<StatusReport['protocol']>): Rows {
   const { phase, nextEpoch, openSeconds, nextEpochAt, nextActivation } = protocol
-  const open = openSeconds === null ? '' : `, open for ${openSeconds} s`
-  const stalled = protocol.stalled ? `, ${STALLED}` : ''
+  const openSuffix = openSeconds === null ? '' : `, open for ${openSeconds} s`
+  const stalledSuffix = protocol.stalled ? `, ${STALLED}` : ''
   const attempt = `${protocol.dealt.length} dealings of at least ${protocol.dealingsNeeded}, ${protocol.signatures} signatures of ${protocol.signaturesNeeded}`
   const missing = `${protocol.membersMissing} MISSING: no epoch before they are registered`
-  const listed = (text: string, names: readonly string[]) =>
-    names.length === 0 ? '' : `${text}${names.join(' ')}`
+  const listIfAny = (prefix: string, names: readonly string[]) =>
+    names.length === 0 ? '' : `${prefix}${names.join(' ')}`
   const { unverifiedEpoch } = protocol
   const unverified = `epoch ${unverifiedEpoch} is NOT VERIFIED: its predecessor's share is kept, and the members repudiate it if nobody dealt it`
   const due = nextEpochAt === null ? '' : `epoch due from ${isoTime(nextEpochAt)}`
+
+  // A row whose text is '' is not shown.
   return [
-    ['protocol', `epoch ${nextEpoch} ${phase}${open}${stalled}`],
+    ['protocol', `epoch ${nextEpoch} ${phase}${openSuffix}${stalledSuffix}`],
     [
       'registry',
       protocol.registered === false ? 'NOT REGISTERED: run `eigenx-tee kms register`' : '',
@@ -198,15 +200,18 @@ function describeProtocol(protocol: NonNullable<StatusReport['protocol']>): Rows
     ),
     ['attempt', protocol.dealingsNeeded > 0 ? attempt : ''],
     ['log', unverifiedEpoch === undefined ? '' : unverified],
-    ['old share', listed('kept until these confirm their new share: ', protocol.unconfirmed ?? [])],
+    [
+      'old share',
+      listIfAny('kept until these confirm their new share: ', protocol.unconfirmed ?? []),
+    ],
     ...describeFindings(protocol),
     ['late', protocol.late.join(' ')],
     ['leaving', protocol.leaving.join(' ')],
     ['newcomers', protocol.newcomers.join(' ')],
-    ['waiting', listed('until there are fewer newcomers: ', protocol.waiting)],
+    ['waiting', listIfAny('until there are fewer newcomers: ', protocol.waiting)],
     ['members', protocol.membersMissing > 0 ? missing : ''],
     ['removals', describeRemovals(protocol)],
-    ['unlisted', listed('NO EPOCH with them, see epoch.members: ', protocol.unnamed)],
+    ['unlisted', listIfAny('NO EPOCH with them, see epoch.members: ', protocol.unnamed)],
     nextActivation === null
       ? ['next', due]
       : ['next key', `active from ${isoTime(nextActivation)}`],

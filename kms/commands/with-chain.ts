@@ -26,8 +26,10 @@ export async function withChain<T>(
 
   try {
     return await work({
+      // The master key's clients are at the top level.
       ...keyDepsOf(config, reader),
       tenants: config.delegation.map((tenant) => keyDepsOf(config, reader, tenant)),
+      // For any tenant's key, also one that this configuration does not list.
       forDelegation: ({ chainId, contract }) =>
         keyDepsOf(config, reader, { chainId, contract: contract as Address }),
     })
@@ -62,6 +64,7 @@ function keyDepsOf(
     },
     fetchReport: async ({ socket }: OperatorInfo): Promise<OperatorReport> => {
       const report = await fetchReport(socket, peerTimeoutMs)
+      // A peer that does not report this tenant's key holds no share of it.
       return findKeyReport(report, tenant) ?? { outputHash: null, shareHeld: false, protocol: null }
     },
   }

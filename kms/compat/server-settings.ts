@@ -24,6 +24,7 @@ const NAMES = Object.keys(SERVER_FLAGS) as Name[]
 const KEY_SETTING = /^(signing_|transaction_key|web3signer_)/
 
 /**
+ * @param given - The command line's flags.
  * @param base - From `--config`.
  * @param folder - The store's folder, unless `base` has one.
  * @throws EigenxError CONFIG_INVALID
@@ -116,31 +117,41 @@ function attestationOf(given: ServerOptions, base: Section): Section {
   const { 'attestation-provider': provider = 'google', 'gcp-project-id': projectId } = given
   if (provider !== 'google' && provider !== 'intel')
     throw usage('--attestation-provider: expected google or intel')
-  const token = provider === 'google' ? 'gcp' : 'intel'
-  const tokenSection = merge(Object(base[token]), { project_id: projectId })
+  const tokenMethod = provider === 'google' ? 'gcp' : 'intel'
+  const tokenSection = merge(Object(base[tokenMethod]), { project_id: projectId })
   if (given['enable-gcp-attestation'] && tokenSection.project_id === undefined)
     throw usage('--enable-gcp-attestation needs --gcp-project-id')
+
+  // `true` adds a method to those of the file, `false` removes it, and `undefined` changes nothing.
   const switches = {
-    // On by default in Go, where it accepts no token without a project.
-    [token]: given['enable-gcp-attestation'] ?? (projectId ? true : undefined),
+    // The Go server has this on by default, but accepts tokens only once it has a project.
+    [tokenMethod]: given['enable-gcp-attestation'] ?? (projectId ? true : undefined),
     ecdsa: given['enable-ecdsa-attestation'],
     'eigenx-snp': given['enable-eigenx-snp-attestation'],
   }
   const methods = new Set(listOf(base.methods))
-  for (const [method, isOn] of Object.entries(switches))
-    if (isOn !== undefined) methods[isOn ? 'add' : 'delete'](method)
-  // operator.toml has this default, which serves no pod until a guest image is listed.
-  const hasDefault = base.methods === undefined && switches['eigenx-snp'] === undefined
-  if (hasDefault && (Object.keys(base).length > 0 || methods.size === 0)) methods.add('eigenx-snp')
+  for (const [method, isOn] of Object.entries(switches)) {
+    if (isOn) methods.add(method)
+    else if (isOn !== undefined) methods.delete(method)
+  }
+
+  // An [attestation] section without `methods` means eigenx-snp, which is also the fallback if no
+  // method is on. It serves no pod until a guest image is listed.
+  const isSnpUndecided = base.methods === undefined && switches['eigenx-snp'] === undefined
+  const hasFileSection = Object.keys(base).length > 0
+  if (isSnpUndecided && (hasFileSection || methods.size === 0)) methods.add('eigenx-snp')
   if (methods.size === 0) throw usage('at least one attestation method must be enabled')
   return merge(base, {
     methods: [...methods],
-    [token]: methods.has(token) && projectId ? tokenSection : undefined,
+    [tokenMethod]: methods.has(tokenMethod) && projectId ? tokenSection : undefined,
     measurements: measurementsOf(given, listOf(base.measurements)),
   })
 }
 
-/** A flag cannot declare that an image enforces its initdata; an entry in the file can. */
+/**
+ * Adds the flags' measurements to the file's; `undefined` if none is new. The file's entry wins,
+ * because only it can declare that an image enforces its initdata.
+ */
 function measurementsOf(given: ServerOptions, listed: readonly unknown[]): unknown[] | undefined {
   const digitsOf = (text: unknown) => String(text).replace(/^0x/i, '').toLowerCase()
   const known = listed.map((entry) => digitsOf(Object(entry).value))
@@ -156,7 +167,7 @@ function warningsOf(given: ServerOptions, base: Document, document: Document): s
   const isMemory = given['persistence-type'] === 'memory' && base.store === undefined
   const isRemote = given['use-remote-signer'] === true
   const hasTokens = methods.includes(given['attestation-provider'] === 'intel' ? 'intel' : 'gcp')
-  const unused: [RegExp, boolean, string][] = [
+  const unused: [flags: RegExp, applies: boolean, reason: string][] = [
     [/^(base-rpc|commitment)/, true, 'commitments go to the EpochLog on the chain of --rpc-url'],
     [/^redis-/, true, 'Redis is not used'],
     [/^(persistence-|store-key)/, base.store !== undefined, '--config has a [store] section'],
@@ -166,7 +177,7 @@ function warningsOf(given: ServerOptions, base: Document, document: Document): s
     [/^(gcp-project|attestation-provider)/, !hasTokens, 'token attestation is off'],
     [/^eigenx-snp-/, !methods.includes('eigenx-snp'), 'SEV-SNP attestation is off'],
   ]
-  const needs: [boolean, string][] = [
+  const cautions: [applies: boolean, text: string][] = [
     [isMemory, 'the store is temporary: the key share is lost when this process ends'],
     [
       document.contracts?.app_controller === zeroAddress,
@@ -195,7 +206,7 @@ function warningsOf(given: ServerOptions, base: Document, document: Document): s
         (name) => `--${name} has no effect: ${reason}`,
       ),
     ),
-    ...needs.flatMap(([applies, text]) => (applies ? text : [])),
+    ...cautions.flatMap(([applies, text]) => (applies ? text : [])),
   ]
 }
 

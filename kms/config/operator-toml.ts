@@ -115,7 +115,7 @@ export function checkConsistency(config: KmsConfig): void {
   checkKeys(config.operator)
   checkRpcQuorum(config)
   checkMethods(config)
-  checkStorage(config)
+  checkStoreAndFolders(config)
   checkPlatformInfo(config)
   checkParavisors(config)
   checkCloudTpmImages(config)
@@ -154,7 +154,7 @@ function checkMethods(config: KmsConfig): void {
   }
 }
 
-function checkStorage(config: KmsConfig): void {
+function checkStoreAndFolders(config: KmsConfig): void {
   if (config.attestation.requireCrl && config.attestation.crlDir === undefined)
     throw refuse('attestation.require_crl', 'crl_dir must be given')
 
@@ -187,14 +187,16 @@ function checkCloudTpmImages(config: KmsConfig): void {
 function checkKeys(operator: KmsConfig['operator']): void {
   const { signingCurve, signingKeyFile, transactionKeyFile, web3signerUrl } = operator
   const isRemote = web3signerUrl !== undefined
-  if (isRemote !== (operator.web3signerPublicKey !== undefined))
+  const hasRemotePublicKey = operator.web3signerPublicKey !== undefined
+  if (isRemote !== hasRemotePublicKey)
     throw refuse('operator.web3signer_public_key', 'given together with web3signer_url, or not')
-  const holdsSigningKey = isRemote && signingCurve === 'ecdsa'
-  if (holdsSigningKey === (signingKeyFile !== undefined))
-    throw refuse(
-      'operator.signing_key_file',
-      holdsSigningKey ? 'the Web3Signer holds that key' : 'required',
-    )
+
+  // With a BN254 signing key, the Web3Signer signs only transactions.
+  const isSigningKeyRemote = isRemote && signingCurve === 'ecdsa'
+  if (isSigningKeyRemote && signingKeyFile !== undefined)
+    throw refuse('operator.signing_key_file', 'the Web3Signer holds that key')
+  if (!isSigningKeyRemote && signingKeyFile === undefined)
+    throw refuse('operator.signing_key_file', 'required')
   if (signingCurve === 'bn254' && transactionKeyFile === undefined && !isRemote)
     throw refuse('operator.transaction_key_file', 'a BN254 signing key cannot sign transactions')
 }
@@ -202,9 +204,10 @@ function checkKeys(operator: KmsConfig['operator']): void {
 /** The hardware's owner can emulate a vTPM, so its quotes count only under a known paravisor. */
 function checkParavisors({ attestation }: KmsConfig): void {
   const { methods, azure } = attestation
-  const lists = { id_key_digests: azure.idKeyDigests, mrtds: azure.mrtds }
+  const knownParavisors = { id_key_digests: azure.idKeyDigests, mrtds: azure.mrtds }
+  // A platform with a paravisor names the field of [attestation.azure] that lists the known ones.
   for (const { method, paravisors: field } of PLATFORM_ROWS)
-    if (field !== undefined && methods.includes(method) && lists[field].length === 0)
+    if (field !== undefined && methods.includes(method) && knownParavisors[field].length === 0)
       throw refuse(`attestation.azure.${field}`, `${method} is enabled, so it must be given`)
 }
 

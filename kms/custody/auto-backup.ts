@@ -29,6 +29,7 @@ export type BackupService = { facts(): BackupFacts; stop(): Promise<void> }
 type BackupInput = {
   store: Store
   owner: BackupOwner
+  /** Without them nothing is backed up, and the service only reports the newest manual backup. */
   settings: BackupSettings | undefined
   pollMs: number
   log: Logger
@@ -88,7 +89,7 @@ async function backUp(
   facts: BackupFacts,
 ): Promise<void> {
   const stamp = await stat(join(settings.path, OFFSITE_STAMP)).catch(() => undefined)
-  // A stamp that disappears must not silence the alert.
+  // If the stamp disappears, its last time stays, so that an overdue off-site copy is still reported.
   if (stamp !== undefined) facts.copiedAtMs = stamp.mtimeMs
 
   try {
@@ -110,6 +111,7 @@ async function backUp(
 /**
  * Writes the file unless it exists. An operator without a share writes and deletes nothing, so a
  * lost store cannot displace good backups.
+ * @returns What is backed up; `undefined` without a share.
  */
 export async function writeBackup(
   store: Store,
@@ -120,13 +122,17 @@ export async function writeBackup(
   const content = await readKeyBackup(store, owner.domain)
   const note = noteOf(content)
   if (note === undefined) return undefined
+
+  // The name is `<operator>-<domain>-<epoch>-<revision>.age`. Within an epoch, another output,
+  // encryption key or list of recipients gives another revision, and so a new file.
   const operator = lowerHex(owner.operator)
   const prefix = `${operator}-${content.domain.slice(2, 10)}-`
-  const output = blobHash(content.shares.at(-1)?.body ?? new Uint8Array())
+  const outputHash = blobHash(content.shares.at(-1)?.body ?? new Uint8Array())
   const revision = blobHash(
-    utf8ToBytes(`${output}/${content.encryptionKeys.at(-1)?.sequence}/${recipients}`),
+    utf8ToBytes(`${outputHash}/${content.encryptionKeys.at(-1)?.sequence}/${recipients}`),
   )
   const name = `${prefix}${String(note.epoch).padStart(EPOCH_DIGITS, '0')}-${revision.slice(2, 10)}.age`
+
   const names = await readdir(path)
   if (!names.includes(name)) {
     const file = await encryptBackup({ operator, ...content }, { how: 'recipients', recipients })
@@ -146,8 +152,10 @@ function expiredFiles(
   keep: number,
 ): string[] {
   const pattern = new RegExp(`^${prefix}(\\d{${EPOCH_DIGITS}})-[0-9a-f]{8}\\.age$`)
+  // NaN for any other file, which therefore is never earlier and never expires.
   const epochOf = (name: string): number => Number(pattern.exec(name)?.[1])
   const earlier = [...new Set(names.map(epochOf))].filter((epoch) => epoch < current)
+  // The current epoch is one of those kept.
   const expired = new Set(earlier.sort((a, b) => b - a).slice(keep - 1))
   return names.filter((name) => expired.has(epochOf(name)))
 }

@@ -83,12 +83,14 @@ export type KmsApp = Hono<Env>
 
 type Guards = ReturnType<typeof createGuards>
 
+// `style` is the format of refusals: eigenx-kms-go's plain text, or our own problem JSON.
 const GO_GET = { method: 'GET', maxBody: 0, style: 'go' } as const
 const OWN_GET = { method: 'GET', maxBody: 0, style: 'own' } as const
 const ownPost = (maxBody: number) => ({ method: 'POST', maxBody, style: 'own' }) as const
 
 export function createKmsApp(deps: KmsAppDeps): KmsApp {
   const guards = createGuards(deps)
+  // Authorization applies two limits itself: slots per app and machine, and extra rate-limit charges.
   const decision: DecisionDeps = {
     quota: createConcurrencyQuota(deps.config.limits.secrets.concurrent),
     charge: (caller, requests) => guards.secrets.admission.charge(caller, requests),
@@ -97,13 +99,14 @@ export function createKmsApp(deps: KmsAppDeps): KmsApp {
   const masterKey = masterKeyDepsOf(deps)
   const allKeys = [masterKey, ...(deps.tenants ?? [])]
 
-  // Clients append `/secrets` to a registered URL that may end with a slash.
+  // Clients append `/secrets` to a registered URL that may end with a slash: accept `//secrets`.
   const app = new Hono<Env>({ getPath: (request) => getPath(request).replace(/^\/+/, '/') })
   app.use(requestId)
   // Public data: web pages of any origin may encrypt to the key and verify it.
   for (const path of ['/pubkey', '/v2/info', '/v2/output', POLICY_PATH])
     app.use(path, cors({ allowMethods: ['GET'] }))
 
+  // Routes are added with `app.all`, because each refuses a wrong method itself.
   addPubkeyAndSignRoutes(app, guards, deps)
   addHealthRoutes(app, guards, deps)
   addDiscoveryRoutes(app, guards, deps, masterKey)

@@ -65,18 +65,23 @@ export function createGate(limit: number, clock: () => number): Gate {
   let tail = 0
   /** Tickets up to this position are due. */
   let head = 0
-  /** The last position issued because all slots were taken, not because of a client's own quota. */
+  /**
+   * The last position of a request that found no free slot. It can be below `tail`: a client that
+   * only exceeds its own quota gets a ticket too, but no slots are reserved for it.
+   */
   let lastQueued = 0
   let paceMs = INITIAL_PACE_MS
-  let advancedAtMs = clock()
+  let headMovedAtMs = clock()
+  /** When the next connection that is paused may be read again. */
   let resumeAtMs = 0
 
   /** While the operator is idle the queue advances by the clock, past holders who did not return. */
   const skipNoShows = (): void => {
     if (running.total() > 0) return
     const nowMs = clock()
-    head = Math.min(tail, head + Math.max(0, nowMs - advancedAtMs) / paceMs)
-    advancedAtMs = nowMs
+    const idleMs = Math.max(0, nowMs - headMovedAtMs)
+    head = Math.min(tail, head + idleMs / paceMs)
+    headMovedAtMs = nowMs
   }
 
   const shed: Gate['shed'] = (caller, position) => {
@@ -84,6 +89,7 @@ export function createGate(limit: number, clock: () => number): Gate {
 
     const isDue = position !== undefined && position <= head
     const areOthersQueued = head < lastQueued
+    // Half of the slots are reserved for the queue's due tickets.
     const usableSlots = areOthersQueued && !isDue ? limit / 2 : limit
     const isFull = running.total() >= usableSlots
     const isWithinQuota = isDue || running.of(caller) < maxSlotsPerClient(limit)
@@ -91,9 +97,11 @@ export function createGate(limit: number, clock: () => number): Gate {
     const isSpent = position !== undefined && tickets.isSpent(position)
     if (!isSpent && !isFull && isWithinQuota) return undefined
 
+    // A ticket holder keeps its position, and a newcomer joins the end of the queue.
     const assigned = position ?? ++tail
     if (isFull) lastQueued = Math.max(lastQueued, assigned)
-    const seconds = Math.ceil((RETRY_FRACTION * (assigned - head) * paceMs) / 1000)
+    const positionsAhead = assigned - head
+    const seconds = Math.ceil((RETRY_FRACTION * positionsAhead * paceMs) / 1000)
     return {
       retryAfterSeconds: clamp(seconds, 1, MAX_RETRY_AFTER_SECONDS),
       ticket: tickets.issue(caller, assigned),
@@ -112,13 +120,14 @@ export function createGate(limit: number, clock: () => number): Gate {
     running.add(caller, -1)
 
     const nowMs = clock()
-    // Clamped, so that a clock step does not distort the pace.
-    const intervalMs = clamp(nowMs - advancedAtMs, 1, 1000)
+    // The pace is a moving average of these intervals. Clamped, so that a clock step cannot distort it.
+    const intervalMs = clamp(nowMs - headMovedAtMs, 1, 1000)
     paceMs += (intervalMs - paceMs) / PACE_WINDOW
-    advancedAtMs = nowMs
+    headMovedAtMs = nowMs
     head = Math.min(tail, head + 1)
   }
 
+  /** Paused connections resume one after another, `MAX_SHED_PER_SERVED` of them per `paceMs`. */
   const backpressureMs = (): number => {
     const nowMs = clock()
     const pauseMs = clamp(resumeAtMs - nowMs, 0, MAX_BACKPRESSURE_MS)
@@ -156,6 +165,7 @@ function createTickets() {
     isSpent: (position: number): boolean => spent.has(position),
     spend: (position: number): void => void spent.add(position),
     forgetExpired: (head: number): void => {
+      // Tickets are spent roughly in order. One that this loop misses is dropped by a later call.
       for (const position of spent) {
         if (isCurrent(position, head)) break
         spent.delete(position)

@@ -89,6 +89,7 @@ export async function decideRequest(
     requireInTime(deps, admitted)
     recorder.beginStep(step)
   }
+  // A grant is audited within `authorizeSecrets`, because the response carries the audit receipt.
   const auditGrant = (basis: DecisionBasis, keyVersion: number) =>
     recorder.audit(basis, { verdict: 'granted', status: 200, keyVersion })
 
@@ -102,18 +103,18 @@ export async function decideRequest(
 
   if (decision.verdict === 'refused') {
     const { step, error, checks, findings } = decision
-    const response = goResponseOf(error, step, request.attestationMethod)
+    const goResponse = goResponseOf(error, step, request.attestationMethod)
     const { code, shortMessage: reason } = error
     await recorder.audit(decision, {
       verdict: 'refused',
-      status: response.status,
+      status: goResponse.status,
       step,
       code,
       reason,
     })
     if (isEigenxError(error, 'INTERNAL'))
       deps.log.error({ requestId, ...errorFields(error.cause) }, 'a decision failed')
-    return refuseAsGo(c, error, response, { checks, findings })
+    return refuseAsGo(c, error, goResponse, { checks, findings })
   }
 
   const { extraData } = request
@@ -168,7 +169,9 @@ function createRecorder(
       durationMs: deps.now() - admitted.arrivedMs,
       ...outcome,
     }
-    return deps.record(compactDecision(record), steps.splice(0), detailsOf(record))
+    // Empties `steps`: a request can still be refused after its grant was audited.
+    const unreportedSteps = steps.splice(0)
+    return deps.record(compactDecision(record), unreportedSteps, detailsOf(record))
   }
 
   return { beginStep, audit }

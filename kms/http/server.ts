@@ -52,6 +52,7 @@ export async function listen(
   })
 
   const bound = server.address()
+  // Only a Unix socket or pipe has a string as its address.
   if (bound === null || typeof bound === 'string') throw cannotBind(options)
   const host = bound.family === 'IPv6' ? `[${bound.address}]` : bound.address
   return {
@@ -75,6 +76,7 @@ function createLimitedServer(app: Pick<Hono<Env>, 'fetch'>, limits: KmsConfig['l
       requestTimeout: limits.bodyTimeoutMs,
       maxHeaderSize: limits.headerBytes,
       keepAliveTimeout: KEEP_ALIVE_MS,
+      // Node enforces the header and request timeouts only at this interval.
       connectionsCheckingInterval: Math.max(
         20,
         Math.min(1000, limits.headerTimeoutMs / 4, limits.bodyTimeoutMs / 4),
@@ -82,7 +84,7 @@ function createLimitedServer(app: Pick<Hono<Env>, 'fetch'>, limits: KmsConfig['l
     },
     listener,
   )
-  // `Expect: 100-continue` is left to the guard, so that a shed request's body is never sent.
+  // `Expect: 100-continue` is left to guard.ts, so that a request shed under load sends no body.
   server.on('checkContinue', (...exchange) => server.emit('request', ...exchange))
 
   server.maxConnections = limits.connections
@@ -112,19 +114,20 @@ function closeGracefully(server: Server, shutdownMs: number): Promise<void> {
  * evicted. Otherwise one address could hold all connections with incomplete headers (Slowloris).
  */
 function evictIdleConnections(server: Server, connections: number): void {
-  const slots = createSlotPool<Socket>(connections / 2)
-  const wait = (socket: Socket) =>
-    slots.enter(socket, callerKey(socket.remoteAddress, undefined, NO_PROXIES), () =>
+  const idleSockets = createSlotPool<Socket>(connections / 2)
+  // A full pool evicts the oldest socket of the address that has the most, through this callback.
+  const markIdle = (socket: Socket) =>
+    idleSockets.enter(socket, callerKey(socket.remoteAddress, undefined, NO_PROXIES), () =>
       socket.destroy(),
     )
   server.on('connection', (socket) => {
-    wait(socket)
-    socket.once('close', () => slots.leave(socket))
+    markIdle(socket)
+    socket.once('close', () => idleSockets.leave(socket))
   })
   server.on('request', ({ socket }, response) => {
-    slots.leave(socket)
+    idleSockets.leave(socket)
     response.once('close', () => {
-      if (!socket.destroyed) wait(socket)
+      if (!socket.destroyed) markIdle(socket)
     })
   })
 }

@@ -78,6 +78,7 @@ export async function openKey(
   await requireSoleInstance({ domain, membership, peers }, signer.operator, shared)
 
   const evidence = createEvidence(deps, domain, {
+    // `node` is opened below, because it needs `evidence` first.
     ownKey: async () =>
       parseEncryptionKey((await node.handler.encryptionKey()) ?? new Uint8Array()),
     fetch: transport.fetchEvidence,
@@ -108,10 +109,12 @@ export async function openKey(
 
   const options: EpochOptions = {
     ...epochOptions(config, tenant),
+    // A getter, so that a reload takes effect.
     get exactMembers() {
       return deps.current().epoch.exactMembers
     },
   }
+  // `shared` is the PostgreSQL store of an operator with replicas.
   const node = await (shared === undefined
     ? openEpochNode(ports, options)
     : openReplica({ ...ports, store: shared }, options))
@@ -130,6 +133,7 @@ export async function openKey(
   })
   deps.cleanup.add(backups.stop)
 
+  // `keyRing` has the shares, so the returned node lacks it.
   const { keyRing, ...protocol } = node
   return {
     domain,

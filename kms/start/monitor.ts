@@ -204,10 +204,10 @@ function reportOf(context: Context, parts: Parts, probed: Probed, isBrief: boole
 
   const dependencies = dependenciesOf(context, parts, probed, own)
   // These explain why an operator waits. They never make a ready one wait.
-  const kinds = own.keyVersion === null ? ['clock', 'history'] : ['clock']
+  const causeKinds = own.keyVersion === null ? ['clock', 'history'] : ['clock']
   const causes = dependencies.filter(
     (dependency) =>
-      own.status === 'waiting' && kinds.includes(dependency.kind) && isProblem(dependency),
+      own.status === 'waiting' && causeKinds.includes(dependency.kind) && isProblem(dependency),
   )
   const reasons = [...causes.map(({ summary }) => summary), ...own.reasons]
   if (isBrief) return { ...known, reasons, dependencies }

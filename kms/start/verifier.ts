@@ -27,7 +27,8 @@ export async function startVerifier(context: Context, reader: ChainReader): Prom
   const anchors = await readAnchors(config.development)
   await createFolders(config)
 
-  const seen = createSeenCrls((list) => threads.broadcast(list))
+  // Each revocation list that this thread sees goes to the workers. A reload replaces `threads`.
+  const seen = createSeenCrls((list) => threads.broadcastCrls(list))
   const threadsOf = (config: KmsConfig) => createThreads({ config, reader, seen, log, now })
   let threads = threadsOf(config)
   cleanup.add(() => threads.close())

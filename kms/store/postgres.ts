@@ -53,7 +53,11 @@ const SHARED_SCHEMA = `
   CREATE UNLOGGED TABLE IF NOT EXISTS mail (id UUID PRIMARY KEY, bytes BYTEA NOT NULL);
 `
 const IS_RENEWAL = 'term = $1 AND changes = $3'
-/** $3: the counter as this process left it. $4: the highest term it has seen. $5: a new counter. */
+/**
+ * Renews this process's lease or takes an expired one, and returns the lease, whoever has it.
+ * $1: its term. $2: its name. $3: the counter as it left it. $4: the highest term it has seen.
+ * $5: a new counter.
+ */
 const LEAD = `
   WITH ours AS (
     UPDATE lease SET leader = $2, ends = ${LEASE},
@@ -80,52 +84,57 @@ const SEND = `
 export async function openPostgresStore(input: PostgresStoreInput): Promise<SharedStore> {
   const sealer = createSealer(input)
   const inOrder = createQueue()
-  const set = toHex(domainSeparator(input.domain)).slice(2, 10)
-  const schema = `eigenx_tee_${input.operator.slice(2).toLowerCase()}_${set}`
+  const setId = toHex(domainSeparator(input.domain)).slice(2, 10)
+  const schema = `eigenx_tee_${input.operator.slice(2).toLowerCase()}_${setId}`
 
   /** By the id of a forwarded message, who waits for the leader's response. */
   const awaiting = new Map<string, (response: string) => void>()
   let onNotify: Parameters<SharedStore['watch']>[0] = () => undefined
   const connection = createConnection(input, schema, (notice) => {
     // A notice is empty after a commit, `mail` for a forwarded message, or `<id> <response>`.
-    const [id = '', response] = notice.split(' ')
-    if (response === undefined) onNotify(id === 'mail' ? id : 'commit')
-    else awaiting.get(id)?.(response)
+    const [subject = '', response] = notice.split(' ')
+    if (response !== undefined) awaiting.get(subject)?.(response)
+    else onNotify(subject === 'mail' ? 'mail' : 'commit')
   })
   const { query, begin, end, close } = connection
+  // The shared statements have SQLite's placeholders: `?1` becomes `$1`.
   const run: Engine['all'] = (statement, parameters) =>
     query(STATEMENTS[statement].replaceAll('?', '$'), parameters)
 
   /** The lease's commit counter as this process left it; -1 while it does not lead. */
-  let changes = -1
+  let commitCounter = -1
+  /** Of the open transaction. `inOrder` allows only one at a time. */
   let isLeaderCommit = false
-  const engineIn = (term: number): Engine => ({
+  const engineForTerm = (term: number): Engine => ({
     begin: async (writes) => {
       await begin()
       isLeaderCommit = writes.some(requiresLeader)
-      if (isLeaderCommit) await query(fenceStatement(schema), [term, changes])
+      // The fence throws if another replica has taken over, or a failover has lost commits.
+      if (isLeaderCommit) await query(fenceStatement(schema), [term, commitCounter])
     },
     commit: async () => {
       await end('COMMIT')
-      if (isLeaderCommit) changes += 1
+      if (isLeaderCommit) commitCounter += 1
     },
     rollback: () => end('ROLLBACK'),
     run,
     all: run,
     close,
   })
-  const storeIn = (term: number) => storeOver(engineIn(term), sealer, inOrder)
+  const storeForTerm = (term: number) => storeOver(engineForTerm(term), sealer, inOrder)
 
-  /** The term in which this process leads. */
+  /** The term in which this process leads; 0 while it does not. */
   let ownTerm = 0
+  /** A new term must exceed this, even if a failover has rolled the lease back. */
   let highestTerm = 0
   const lead: SharedStore['lead'] = (term) =>
     inOrder(async () => {
+      // Used only if a new term begins. Half of INTEGER's range is left to count commits.
       const newCounter = randomInt(2 ** 30)
-      const [row] = await query(LEAD, [term, input.name, changes, highestTerm, newCounter])
+      const [row] = await query(LEAD, [term, input.name, commitCounter, highestTerm, newCounter])
       const lease = leaseOf(row)
       ownTerm = lease.isOurs ? lease.term : 0
-      changes = lease.isOurs ? lease.changes : -1
+      commitCounter = lease.isOurs ? lease.changes : -1
       highestTerm = Math.max(highestTerm, lease.term)
       return lease
     })
@@ -141,6 +150,7 @@ export async function openPostgresStore(input: PostgresStoreInput): Promise<Shar
     await guard(async () => {
       await begin()
       await createTables(query, schema)
+      // Refuses the store of another operator, set or sealing key.
       await claim({ run, all: run }, input, sealer)
       await end('COMMIT')
     })
@@ -151,8 +161,8 @@ export async function openPostgresStore(input: PostgresStoreInput): Promise<Shar
 
   return {
     // No lease has term 0, so this store cannot make a leader's commit.
-    ...storeIn(0),
-    in: storeIn,
+    ...storeForTerm(0),
+    in: storeForTerm,
     lead,
     resign,
     close: async () => {

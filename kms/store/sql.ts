@@ -103,12 +103,13 @@ export function createQueue(): Queue {
 
 export function storeOver(engine: Engine, sealer: Sealer, inOrder: Queue): Store {
   let isClosed = false
-  const commit = async (writes: readonly Write[]): Promise<void> => {
+  const transact = async (writes: readonly Write[]): Promise<void> => {
     // A closed engine would still begin a transaction that never ends, and keep the file locked.
     if (isClosed) throw new Error('closed')
     try {
       await engine.begin(writes)
       for (const write of writes) await applyWrite(engine, sealer, write)
+      // Each list that grew keeps only its newest `MAX_LISTED` items.
       const lists = writes.flatMap((write) => (write.type === 'append' ? [write.list] : []))
       for (const list of new Set(lists)) await engine.run('shorten', [list])
       await engine.commit()
@@ -120,7 +121,7 @@ export function storeOver(engine: Engine, sealer: Sealer, inOrder: Queue): Store
     }
   }
 
-  const all = <T>(
+  const readRows = <T>(
     statement: StatementName,
     parameters: readonly unknown[],
     read: (row: unknown) => T,
@@ -129,25 +130,26 @@ export function storeOver(engine: Engine, sealer: Sealer, inOrder: Queue): Store
 
   return {
     commit: async (writes) => {
-      if (writes.length > 0) await inOrder(() => commit(writes))
+      if (writes.length > 0) await inOrder(() => transact(writes))
     },
-    head: async () => (await all('head', [], (row) => unseal(sealer, ['head'], row)))[0],
+    head: async () => (await readRows('head', [], (row) => unseal(sealer, ['head'], row)))[0],
     secret: async (name) => {
       const { kind, epoch, id } = name
-      return (
-        await all('secret', [kind, epoch, id], (row) => unseal(sealer, sealedName(name), row))
-      )[0]
+      const [value] = await readRows('secret', [kind, epoch, id], (row) =>
+        unseal(sealer, sealedName(name), row),
+      )
+      return value
     },
-    // The largest PostgreSQL INTEGER.
+    // By default, of all epochs: the bound is the largest PostgreSQL INTEGER.
     secretNames: (kind, before = 2 ** 31 - 1) =>
-      all('secretNames', [kind, before], (row) => nameOf(kind, row)),
+      readRows('secretNames', [kind, before], (row) => nameOf(kind, row)),
     blob: async (hash) => {
-      const [bytes] = await all('blob', [hashKey(hash)], (row) => bytesColumn(row, 'bytes'))
+      const [bytes] = await readRows('blob', [hashKey(hash)], (row) => bytesColumn(row, 'bytes'))
       if (bytes !== undefined && blobHash(bytes) !== hash) throw corrupt('blob')
       return bytes
     },
-    blobHashes: () => all('blobHashes', [], (row) => toHex(bytesColumn(row, 'hash'))),
-    listed: (list) => all('listed', [list], (row) => bytesColumn(row, 'bytes')),
+    blobHashes: () => readRows('blobHashes', [], (row) => toHex(bytesColumn(row, 'hash'))),
+    listed: (list) => readRows('listed', [list], (row) => bytesColumn(row, 'bytes')),
     close: () =>
       inOrder(() => {
         isClosed = true
@@ -196,6 +198,7 @@ function hashKey(hash: Hash32): Uint8Array {
 
 function unseal(sealer: Sealer, name: readonly string[], row: unknown): Uint8Array {
   const value = sealer.open(name, bytesColumn(row, 'sealed'))
+  // `name` is ['secret', kind, …] or ['head']. The error names the kind, or the head.
   if (value === undefined) throw corrupt(name[1] ?? name[0] ?? 'record')
   return value
 }

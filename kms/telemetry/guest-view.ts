@@ -65,6 +65,7 @@ type Refusal = { operator: string; reason: string }
 /** `possible`: the operator may refuse the guest, depending on its host or on an unread policy. */
 type Refusals = { certain: Refusal[]; possible: Refusal[] }
 
+/** For each guest image: how many share holders serve it, and how many of those may fail. */
 function assessGuests(
   holders: readonly string[],
   committee: Committee,
@@ -79,6 +80,7 @@ function assessGuests(
   const hidden = facts.hidden.filter((operator) => holders.includes(operator))
   const holderFacts = { ...facts, policies, hidden }
 
+  // An operator with stricter host requirements, such as a TCB floor, serves only some hosts.
   const comparison = { baseline: isNetworkFile ? reference : undefined, threshold, nowSeconds }
   const stricterByPlatform = new Map<GuestPlatform, Map<string, string>>()
   for (const platform of new Set(guests.map((guest) => guest.platform)))
@@ -86,7 +88,7 @@ function assessGuests(
 
   return guests.map((guest) => {
     const refusals = findRefusals(guest, holderFacts, stricterByPlatform.get(guest.platform))
-    return assessGuest(guest, refusals, { ...committee, holders: holders.length }, holderFacts)
+    return assessGuest(guest, refusals, { ...committee, holderCount: holders.length }, holderFacts)
   })
 }
 
@@ -94,7 +96,7 @@ function assessGuests(
 function listGuests({ guests, methods }: PublishedPolicy, nowSeconds: number): Guest[] {
   const entries = guests
     .filter((guest) => isEnabled(guest.platform, methods) && endOf(guest) > nowSeconds)
-    // Of two entries for a guest, the current one comes last and stays.
+    // Of two entries for a guest, the current one sorts last, so the map below keeps it.
     .sort((a, b) => Number(isCurrent(a, nowSeconds)) - Number(isCurrent(b, nowSeconds)))
   const byId = new Map(entries.map((guest) => [guestId(guest), guest]))
   return [...byId.values()]
@@ -107,6 +109,7 @@ function findRefusals(
   stricterSettings: ReadonlyMap<string, string> = new Map(),
 ): Refusals {
   const wanted = { ...guest, hardenedBoot: facts.reference.settings.require_hardened_boot === true }
+  // A guest that is not valid yet is judged as of its start.
   const atSeconds = Math.max(facts.nowSeconds, startOf(guest))
   const certain = [...facts.policies].flatMap(([operator, policy]) => {
     const reason =
@@ -128,18 +131,19 @@ function findRefusals(
 function assessGuest(
   guest: Guest,
   { certain, possible }: Refusals,
-  { threshold, participants, holders }: Committee & { holders: number },
+  { threshold, participants, holderCount }: Committee & { holderCount: number },
   { policies, hidden, isNetworkFile, nowSeconds }: GuestFacts,
 ): GuestView {
-  const servingAtBest = holders - certain.length
+  const servingAtBest = holderCount - certain.length
   const servingAtWorst = servingAtBest - possible.length
-  // Without the network file, a node cannot tell an outage from a new floor that all hosts meet.
-  // So possible refusals alone never take the count below the threshold.
+  // A stricter TCB floor refuses nobody if all hosts meet it, and only the network file says which
+  // floor to expect. Without that file, possible refusals never take the count below the threshold.
   const lowestCount = isNetworkFile ? 0 : Math.min(threshold, servingAtBest)
   const serving = Math.max(lowestCount, servingAtWorst)
   const tolerance = serving - threshold
 
-  const withoutPolicy = holders - policies.size - hidden.length
+  // These publish no policy, and are presumed to serve every guest.
+  const withoutPolicy = holderCount - policies.size - hidden.length
   const isDue = isCurrent(guest, nowSeconds)
   const notes = [
     `${serving} of ${participants} serve it, ${threshold} needed`,

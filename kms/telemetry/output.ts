@@ -43,9 +43,11 @@ export function createOutput(
   let bufferedBytes = 0
   /** Dropped lines that no `log-gap` record reports yet. */
   let droppedLines = 0
+  /** For `health`, which still reports a gap after its record is written. */
   let lastGap = { lost: 0, atMs: 0 }
 
   let failedFlushes = 0
+  /** While writes fail: the latest error code, and the time of the first failure. */
   let stall: { code: string; sinceMs: number } | undefined
   let retryTimer: NodeJS.Timeout | undefined
 
@@ -55,7 +57,7 @@ export function createOutput(
     bufferedBytes += encoded.length
   }
 
-  /** @throws as `write` */
+  /** Writes the buffer, then a record of any gap. Throws once `write` can take no more. */
   const drain = (): void => {
     while (buffered[0] !== undefined) {
       const line: Uint8Array = buffered[0]
@@ -82,6 +84,7 @@ export function createOutput(
       stall = { code: errorCode(error) ?? 'unknown', sinceMs: stall?.sinceMs ?? clock() }
       failedFlushes += 1
       retryTimer = setTimeout(flush, RETRY_MS)
+      // Retries go on, but no longer keep the process alive.
       if (failedFlushes > LAST_RETRIES) retryTimer.unref()
     }
   }
@@ -93,6 +96,7 @@ export function createOutput(
       droppedLines += 1
       lastGap = { lost: droppedLines, atMs: clock() }
     } else enqueue(line)
+    // During a stall, the pending retry flushes.
     if (retryTimer === undefined) flush()
   }
 

@@ -235,25 +235,26 @@ type OperatorFacts = KeyFacts & {
 
 /** @param nowMs - Unix milliseconds. */
 export function reportStatus(facts: OperatorFacts, nowMs: number): StatusReport {
-  const { node, platforms = [] } = facts
-  const key = reportKey(facts, nowMs)
+  const { node, platforms: tenants = [] } = facts
+  const masterKey = reportKey(facts, nowMs)
   const outage = facts.replica?.outage
-  const reasons = whyNotReady(facts, key, nowMs)
+  const reasons = whyNotReady(facts, masterKey, nowMs)
 
   return {
     status: reasons.length === 0 ? 'ready' : 'waiting',
     reasons,
     operator: facts.operator,
     chainId: facts.chainId,
-    ...key,
-    platforms: platforms.map((tenant) => {
+    ...masterKey,
+    platforms: tenants.map((tenant) => {
       const { chainId, contract } = tenant
       return { chainId, contract, ...reportKey(tenant, nowMs) }
     }),
     finality: finalityOf(node, nowMs),
     machines: facts.machines ?? [],
     expiring: expiringOf(facts.expiries ?? [], facts.warnDays ?? 0, nowMs),
-    money: node.money?.(key.participants ?? 1) ?? null,
+    // Gas costs depend on the set's size. Before the first epoch, assume one member.
+    money: node.money?.(masterKey.participants ?? 1) ?? null,
     replica: facts.replica ? { leader: facts.replica.leader, isOurs: facts.replica.isOurs } : null,
     databaseOutage: outage && {
       code: outage.code,
@@ -328,11 +329,14 @@ export function chainProblemOf(
   maxLagSeconds: number,
   nowMs: number,
 ): string | undefined {
+  // The grace period applies only once the chain has been read.
   const isUnreadable =
     chainFailure !== undefined &&
     (chain === undefined || nowMs - chainFailure.sinceMs >= CHAIN_FAILURE_GRACE_MS)
   if (isUnreadable) return `${CHAIN_UNREADABLE}: ${chainFailure.reason}`
-  const lagSeconds = Math.floor(nowMs / 1000) - (chain?.newestAtSeconds ?? nowMs / 1000)
+  if (chain === undefined) return undefined
+
+  const lagSeconds = Math.floor(nowMs / 1000) - chain.newestAtSeconds
   return maxLagSeconds > 0 && lagSeconds > maxLagSeconds
     ? `the newest block of the chain is ${lagSeconds} seconds old, and ${maxLagSeconds} are allowed`
     : undefined

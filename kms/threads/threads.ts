@@ -55,7 +55,8 @@ export type PodRequest = Omit<AdmittedRequest, 'isGone'> & {
 export type WorkerApi = {
   /** @returns `undefined` if the main thread must handle the request. */
   handle: (request: PodRequest) => Promise<RouteResponse | undefined>
-  learn: (lists: readonly SeenCrl[]) => void
+  /** Adopts the certificate revocation lists (CRLs) that other threads have seen. */
+  addCrls: (lists: readonly SeenCrl[]) => void
   /** Reads the collateral folders again. */
   refresh: () => Promise<unknown>
 }
@@ -67,9 +68,10 @@ export type MainThreadApi = Omit<ChainReader, 'chainId' | 'finality' | 'close'> 
     log: (level: 'info' | 'error', fields: object, text: string) => void
     findVcek: FindVcek
     charge: (caller: string, requests: number) => void
-    see: (list: SeenCrl) => void
+    /** Passes a CRL to all threads, so that none accepts an older one. */
+    shareCrl: (list: SeenCrl) => void
     /** Takes slots in the `ConcurrencyQuota` until that call has returned. @throws OVERLOADED */
-    enter: (callId: number, holders: readonly string[]) => Promise<void>
+    takeQuota: (callId: number, holders: readonly string[]) => Promise<void>
     ready: () => void
   }
 
@@ -89,71 +91,74 @@ type Thread = {
   api: ReturnType<typeof connect<WorkerApi, MainThreadApi>>
   /** A retired worker exits when its requests have finished. */
   state: 'starting' | 'ready' | 'retired'
-  working: number
+  openCalls: number
 }
 
 export type Threads = ReturnType<typeof createThreads>
 
 export function createThreads(input: ThreadsInput) {
-  const { config, seen, log, now, file = FILE } = input
+  const { config, seen: seenCrls, log, now, file = FILE } = input
   const { threads: poolSize = usefulThreads(config.limits.secrets.concurrent) } = config.limits
   const reader = coalesceBlockReads(input.reader, now)
 
   const threads = new Set<Thread>()
-  /** Frees the quota slots of a call. */
+  /** By call id, what frees its quota slots. Kept here, because a worker may exit during a call. */
   const quotaReleases = new Map<number, () => void>()
   let lastCallId = 0
-  let startedMs = Number.NEGATIVE_INFINITY
+  let lastStartMs = Number.NEGATIVE_INFINITY
   let inProgress = 0
 
   const readyThreads = () => [...threads].filter(({ state }) => state === 'ready')
-  const broadcast = (...lists: readonly SeenCrl[]) => {
+  const broadcastCrls = (...lists: readonly SeenCrl[]) => {
     for (const thread of readyThreads()) sendCrls(thread, lists)
   }
 
   const retire = () => {
     for (const thread of threads) {
       thread.state = 'retired'
-      endIfDone(thread)
+      endIfRetiredAndIdle(thread)
     }
   }
   const idleTimer = setTimeout(retire, IDLE_MS).unref()
 
-  const start = (deps: SecretsDeps) => {
+  const startWorker = (deps: SecretsDeps) => {
     const worker = spawnWorker(file, config)
     const main: MainThreadApi = {
       ...reader,
       ...forwardedCalls(deps),
-      see: (list) => {
-        seen.learn(list)
-        broadcast(list)
+      shareCrl: (list) => {
+        seenCrls.learn(list)
+        broadcastCrls(list)
       },
-      enter: async (callId, holders) => {
-        const leave = await deps.decision.quota?.(holders)
-        if (leave !== undefined) quotaReleases.set(callId, leave)
+      takeQuota: async (callId, holders) => {
+        const release = await deps.decision.quota?.(holders)
+        if (release !== undefined) quotaReleases.set(callId, release)
       },
       ready: () => {
+        // A worker that was retired while it started stays retired.
         if (thread.state === 'starting') thread.state = 'ready'
         log.info({ event: 'thread', threads: threads.size }, 'worker thread ready')
-        sendCrls(thread, seen.all())
+        sendCrls(thread, seenCrls.all())
       },
     }
 
     const api = connect<WorkerApi, MainThreadApi>(worker, main)
-    const thread: Thread = { worker, api, state: 'starting', working: 0 }
+    const thread: Thread = { worker, api, state: 'starting', openCalls: 0 }
     threads.add(thread)
     worker.on('error', (error) => log.error(errorFields(error), 'a worker thread failed'))
     worker.once('exit', () => threads.delete(thread))
   }
 
-  const startMissing = (deps: SecretsDeps) => {
-    idleTimer.refresh()
-    if (now() - startedMs < RESTART_MS) return
-    startedMs = now()
-    while (threads.size < poolSize) start(deps)
+  const fillPool = (deps: SecretsDeps) => {
+    if (now() - lastStartMs < RESTART_MS) return
+    lastStartMs = now()
+    while (threads.size < poolSize) startWorker(deps)
   }
 
-  /** @returns `undefined` if the main thread must handle the request. */
+  /**
+   * `isGone` is dropped, because a function cannot be sent to another thread.
+   * @returns `undefined` if the main thread must handle the request.
+   */
   const handleInWorker = async (c: RequestContext, { isGone: _, ...admitted }: AdmittedRequest) => {
     const thread = leastBusy(readyThreads())
     if (thread === undefined) return undefined
@@ -161,7 +166,7 @@ export function createThreads(input: ThreadsInput) {
     const requestId = c.get('requestId')
     const accept = c.req.header('accept') ?? ''
     const callId = ++lastCallId
-    thread.working++
+    thread.openCalls++
     try {
       return await thread.api.handle({ ...admitted, callId, requestId, accept })
     } catch {
@@ -170,20 +175,24 @@ export function createThreads(input: ThreadsInput) {
     } finally {
       quotaReleases.get(callId)?.()
       quotaReleases.delete(callId)
-      thread.working--
-      endIfDone(thread)
+      thread.openCalls--
+      endIfRetiredAndIdle(thread)
     }
   }
 
   return {
-    broadcast,
+    broadcastCrls,
     refresh: () => Promise.allSettled(readyThreads().map(({ api }) => api.refresh())),
     retire,
     handler: (deps: SecretsDeps): RouteHandler<RequestContext> => {
       const handleInMainThread = secretsHandler(deps)
       return async (c, admitted) => {
         inProgress++
-        if (inProgress >= MIN_CONCURRENT_REQUESTS) startMissing(deps)
+        if (inProgress >= MIN_CONCURRENT_REQUESTS) {
+          // The load continues, so postpone the workers' retirement.
+          idleTimer.refresh()
+          fillPool(deps)
+        }
         try {
           return (await handleInWorker(c, admitted)) ?? (await handleInMainThread(c, admitted))
         } finally {
@@ -221,13 +230,13 @@ function forwardedCalls(
 }
 
 const leastBusy = (threads: readonly Thread[]): Thread | undefined =>
-  threads.toSorted((a, b) => a.working - b.working)[0]
+  threads.toSorted((a, b) => a.openCalls - b.openCalls)[0]
 
 function sendCrls({ api }: Thread, lists: readonly SeenCrl[]): void {
   // A worker may exit while the message is on its way.
-  void api.learn.asEvent(lists).catch(() => undefined)
+  void api.addCrls.asEvent(lists).catch(() => undefined)
 }
 
-function endIfDone({ state, working, worker }: Thread): void {
-  if (state === 'retired' && working === 0) void worker.terminate()
+function endIfRetiredAndIdle({ state, openCalls, worker }: Thread): void {
+  if (state === 'retired' && openCalls === 0) void worker.terminate()
 }

@@ -29,21 +29,22 @@ const now = (): number => Date.now()
 
 async function start({ config }: ThreadData): Promise<void> {
   if (parentPort === null) throw new RangeError('this module must run in a worker thread')
-  const seen = createSeenCrls((list) => void main.see.asEvent(list))
-  // The main thread has already logged the folders' contents.
+  // `main` is connected below. `asEvent` calls it without waiting for a result.
+  const seenCrls = createSeenCrls((list) => void main.shareCrl.asEvent(list))
+  // The main thread has already logged what the collateral folders hold.
   const log = createLog({ level: 'silent', destination: { write: () => undefined } })
   const anchors = await readAnchors(config.development)
 
   // The main thread calls these only after `ready`, when all that they use exists.
   const api: WorkerApi = {
     handle: (request) => handleRequest(request, deps, main),
-    learn: (lists) => lists.forEach(seen.learn),
+    addCrls: (lists) => lists.forEach(seenCrls.learn),
     refresh: () => Promise.all([snp.refresh(), tdx?.refresh()]),
   }
   const main = connect<MainThreadApi, WorkerApi>(parentPort, api)
 
-  // Reading the folders sends their CRLs to the main thread, so this must come after `connect`.
-  const input = { config, anchors, log, now, seen }
+  // These services read the collateral folders and share the CRLs in them, so they need `main`.
+  const input = { config, anchors, log, now, seen: seenCrls }
   const snp = await startSnpService(input)
   const tdx = await startTdxService(input)
 
@@ -68,6 +69,7 @@ async function handleRequest(
   deps: SecretsDeps,
   main: MainThread,
 ): Promise<RouteResponse | undefined> {
+  // Stands in for the request's Hono context, which stays in the main thread.
   const context = {
     get: () => requestId,
     req: {
@@ -81,11 +83,12 @@ async function handleRequest(
   if (isTokenMethod(read.request.attestationMethod)) return undefined
 
   const quota = async (holders: readonly string[]) => {
-    await main.enter(callId, holders)
+    await main.takeQuota(callId, holders)
     // The main thread frees the slot itself, also if this thread exits.
     return () => undefined
   }
   const decision = { ...deps.decision, quota }
+  // A worker has no socket, so it cannot tell that the client has disconnected.
   const request = { ...admitted, isGone: () => false }
   return decideRequest({ ...deps, decision }, context, request, read.request)
 }

@@ -24,7 +24,7 @@ const judge = ({ i, m, a, e }) => {
   const answer = () => parentPort.postMessage([{ t: 's', i, r: { status: 200, headers: {}, body: 'there' } }])
   if (text.startsWith('app')) {
     entering.set(i, (error) => error ? parentPort.postMessage([{ t: 's', i, r: { body: error.code } }]) : held.push(answer))
-    parentPort.postMessage([{ t: 'q', i, m: 'enter', a: [a[0].callId, [text]] }])
+    parentPort.postMessage([{ t: 'q', i, m: 'takeQuota', a: [a[0].callId, [text]] }])
   } else if (text === 'wait') held.push(answer)
   else answer()
   if (text === 'go on') for (const go of held.splice(0)) go()
