@@ -94,62 +94,69 @@ export function toWorkload(
   files: FileContents = new Map(),
 ): Workload {
   const { analysis, findings } = analyseFiles(data)
+  // `analysis` outlines any agent policy. `policy` has every field, but only under known rules.
   const policy = readPolicy(data, analysis)
   const config = unlessRefused(() => parseStoredEigenxToml(data['eigenx.toml'] ?? ''))
   const hasGuardedStart = findings.some(({ code }) => code === 'GUARDED_START')
-  const table = hasGuardedStart ? readGuardTable(data) : undefined
+  const guardTable = hasGuardedStart ? readGuardTable(data) : undefined
 
-  const withVolume = (volume: EigenxConfig['volume']): readonly Container[] =>
-    applyGuard(markFillable(applyVolume(policy?.containers ?? [], volume)), table, files)
-  const shownContainers = withVolume(config?.volume)
-  // Some volumes are reviewed as their placeholders, so that stored review hashes stay valid.
-  const containers = isReviewedAsPlaceholder(config?.volume)
-    ? withVolume(undefined)
+  const containersWith = (volume: EigenxConfig['volume']): readonly Container[] =>
+    applyGuard(markFillable(applyVolume(policy?.containers ?? [], volume)), guardTable, files)
+  const shownContainers = containersWith(config?.volume)
+  // The policy has a placeholder mount where the persistent volume goes. Reviews of 0.6.0 hashed
+  // that placeholder, so it stays in the review of any volume that 0.6.0 could release.
+  const reviewedContainers = isReviewedAsPlaceholder(config?.volume)
+    ? containersWith(undefined)
     : shownContainers
-  const pod = podContextOf(containers, analysis, config)
+  const pod = podContextOf(reviewedContainers, analysis, config)
 
-  const analysedContainers = analysis?.containers.filter(({ isSandbox }) => !isSandbox) ?? []
-  const openFindings = findings
+  const outlinedContainers = analysis?.containers.filter(({ isSandbox }) => !isSandbox) ?? []
+  const remainingFindings = findings
     .filter(({ code }) => !ASSESSED_BY_FIELD.has(code))
     .map(rewordForUsers)
   const guestSettings = listGuestSettings(data, findings)
   const settings = [
     ...listOlderRules(analysis, findings),
     ...listPolicySettings(analysis, policy),
-    ...listUnguarded(containers, config),
+    ...listUnguarded(reviewedContainers, config),
     ...listFileSettings(data, config),
   ]
 
   const containerDetails = policy
     ? shownContainers.flatMap((container) => describeContainer(container, pod))
-    : analysedContainers.flatMap(outlineContainer)
+    : outlinedContainers.flatMap(outlineContainer)
   const runs = [
     ...containerDetails,
     ...describePolicy(analysis, policy),
-    describeOpenPorts(config, table, policy),
-    ...listHelperAccess(config, table, policy?.containers),
+    describeOpenPorts(config, guardTable, policy),
+    ...listHelperAccess(config, guardTable, policy?.containers),
     ...describeSocket(config),
     ...describeDiskServer(config?.volume),
     ...linesOf('eigenx.toml', data),
     ...guestSettings,
-    ...describeRefusals(openFindings),
+    ...describeRefusals(remainingFindings),
   ]
 
   return {
     sha384: bytesToHex(sha384),
     digest: `${algorithm}:${bytesToHex(digest)}`,
-    images: analysedContainers.map(
+    images: outlinedContainers.map(
       ({ image }) => image?.reference ?? 'an image that the policy does not name',
     ),
-    containers,
+    containers: reviewedContainers,
     pod,
     settings,
     config,
     logRecipients: listLogRecipients(data),
     runs,
-    warnings: listWarnings(openFindings, analysis),
-    problem: findProblem(openFindings, analysis, policy && containers, config),
-    reviews: listReviews(containers, pod, guestSettings),
+    warnings: listWarnings(remainingFindings, analysis),
+    problem: findProblem(
+      remainingFindings,
+      analysis,
+      policy ? reviewedContainers : undefined,
+      config,
+    ),
+    reviews: listReviews(reviewedContainers, pod, guestSettings),
   }
 }
 
@@ -175,9 +182,15 @@ function outlineContainer({ image, args, env }: PolicyAnalysis['containers'][num
   ]
 }
 
-function describeOpenPorts(config?: EigenxConfig, table?: GuardTable, policy?: PolicyData): Detail {
+function describeOpenPorts(
+  config?: EigenxConfig,
+  guardTable?: GuardTable,
+  policy?: PolicyData,
+): Detail {
+  // All ports count as open without the guard, or if a container could remove its packet filter.
   const isFilterKept =
-    table && policy?.containers.every(({ capabilities }) => !capabilities.some(mayRemoveFilter))
+    guardTable &&
+    policy?.containers.every(({ capabilities }) => !capabilities.some(mayRemoveFilter))
   return ['open ports', describePorts(isFilterKept ? config?.containerGuard?.openPorts : undefined)]
 }
 
@@ -213,6 +226,7 @@ function readPolicy(data: Initdata['data'], analysis?: PolicyAnalysis): PolicyDa
   return readPolicyData(data, BoundedPolicyData)
 }
 
+/** @param containers - `undefined` if the policy is not understood. */
 function findProblem(
   findings: readonly Finding[],
   analysis: PolicyAnalysis | undefined,
@@ -222,6 +236,7 @@ function findProblem(
   // Under unknown rules, the findings about the policy's data prove nothing either way.
   if (analysis?.rules === undefined || findings.some(({ code }) => code === 'RULES_UNREVIEWED'))
     return unknown('has an agent policy whose rules this version does not know')
+
   const refusals = findings.filter(({ severity }) => severity === 'refuse')
   const way = refusals.find(({ code }) => WAYS_IN.has(code))
   if (way !== undefined)
@@ -229,12 +244,15 @@ function findProblem(
   const padded = refusals.find(({ code }) => code === 'ENV_NAME_PADDED')
   if (padded !== undefined)
     return failed(`disguises a variable: ${padded.message.replace(/\.$/, '')}`)
+
+  // An unknown HTTPS sidecar is left out at first: it has a verdict of its own, which advises an update.
   const hidden = containers?.map(assumeKnownSidecar).map(findHiddenCode).find(Boolean)
   if (hidden !== undefined) return failed(hidden)
-  if (
-    containers?.some((container) => container.guarded?.mayHaveSidecar && findHiddenCode(container))
+  const hasUnknownSidecar = containers?.some(
+    (container) => container.guarded?.mayHaveSidecar && findHiddenCode(container),
   )
-    return UNKNOWN_SIDECAR
+  if (hasUnknownSidecar) return UNKNOWN_SIDECAR
+
   if (containers === undefined || refusals.length > 0)
     return unknown('has a setting that this version cannot assess')
   return config === undefined ? unknown('has no eigenx.toml that this version can read') : undefined
@@ -259,9 +277,10 @@ const listOlderRules = (
     : []
 
 function describeSocket(config?: EigenxConfig): Detail[] {
-  const listed = config?.containerGuard?.helperAccess
-  if (config === undefined || config.allowSocketGet === false || listed?.length === 0) return []
-  const requests = listed ? 'POST requests without the header' : 'GET requests'
+  const allowedContainers = config?.containerGuard?.helperAccess
+  if (config === undefined || config.allowSocketGet === false || allowedContainers?.length === 0)
+    return []
+  const requests = allowedContainers ? 'POST requests without the header' : 'GET requests'
   return [['helper socket', `also serves keys to deprecated ${requests}`]]
 }
 

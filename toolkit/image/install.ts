@@ -80,8 +80,10 @@ export type Installed = {
 }
 
 type InstallPlan = {
+  /** `undefined` for an image that is neither Kata's nor a podVM's, as before its agents are added. */
   layout: Layout | undefined
   node: GuestNode
+  /** The field of the evidence that must hold the digest of the initdata. */
   anchor: AnchorChoice
   hasNitroTpm: boolean
   /** The command that runs the helper in the guest. */
@@ -97,6 +99,7 @@ export function installHelper(root: Rootfs, options: InstallOptions): Installed 
   const changes = applyPlan(root, plan, options)
 
   const report = findAgent(root) === undefined ? undefined : checkRootfs(root)
+  // A report includes the warnings of `checkOutdated`.
   const imageWarnings = report?.warnings ?? checkOutdated(root)
 
   const programs = [HELPER_PROGRAM, plan.node.path]
@@ -132,7 +135,7 @@ function planInstall(root: Rootfs, options: InstallOptions): InstallPlan {
   for (const tool of neededTools)
     if (!hasProgram(root, tool))
       warnings.push(`Install ${tool} in the image: without it the guest powers off at boot.`)
-  if (!node.isInspected) warnings.push(`${node.path} is not an ELF binary and was not checked.`)
+  if (!node.isElf) warnings.push(`${node.path} is not an ELF binary and was not checked.`)
   if (layout === undefined)
     warnings.push(
       'This is neither a Kata nor a podVM image. Run this command again after adding the agents.',
@@ -152,7 +155,8 @@ function applyPlan(root: Rootfs, plan: InstallPlan, options: InstallOptions): st
   if (layout !== undefined) changes.push(enableVolume(root, layout, node))
 
   if (layout === 'podvm') changes.push(...closeLauncherInputs(root))
-  if (layout === 'kata' || findAgent(root) !== undefined) changes.push(installGuard(root, helper))
+  const runsKataAgent = layout === 'kata' || findAgent(root) !== undefined
+  if (runsKataAgent) changes.push(installGuard(root, helper))
   if (layout !== 'kata') changes.push(...addDropIns(root, dropIns))
 
   if (hasNitroTpm) changes.push(...installNitroTpm(root, options.nitroTpmAttest))
@@ -167,19 +171,20 @@ function addDropIns(root: Rootfs, dropIns: InstallPlan['dropIns']): string[] {
   })
 }
 
-function chooseNode(root: Rootfs, given?: Buffer): GuestNode & { isInspected: boolean } {
+function chooseNode(root: Rootfs, given?: Buffer): GuestNode & { isElf: boolean } {
   const path = given ? NODE_PATH : (findNode(root) ?? NODE_PATH)
   const binary = given ?? root.bytes(path)
   if (binary === undefined) throw invalidImage('the image has no Node.js', NODE_HINT)
   const problems = inspectNode(root, given ? path : root.resolve(path), binary)
-  if (given && problems === undefined)
+  const isElf = problems !== undefined
+  if (given && !isElf)
     throw invalidImage('--node is not a complete 64-bit Linux executable', NODE_HINT)
   if (problems?.length)
     throw invalidImage(
       problems.join('; '),
       'Install missing libraries in the image (Debian and Ubuntu: libatomic1, libstdc++6), or pass another build with --node.',
     )
-  return { path, version: versionIn(binary), isInspected: problems !== undefined }
+  return { path, version: versionIn(binary), isElf }
 }
 
 function denyByDefault(root: Rootfs): string[] {

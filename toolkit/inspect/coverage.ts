@@ -27,7 +27,9 @@ export type Coverage = {
   row: Row
   sources: ImageSource[]
   reviews: ReviewEntry[]
+  /** The settings that only `--strict` would put up for review. */
   unreviewed: Detail[]
+  /** The images without provenance that the user may accept. */
   unattested: string[]
   /** The ids of the releases whose code passes only with a review. */
   reviewed: ReadonlySet<bigint>
@@ -49,7 +51,7 @@ export async function checkCoverage(
   )
 
   const reviewHolders = options.strict ? reviewStrictly : reviewKnownRisks
-  const review = reviewHolders({
+  const outcome = reviewHolders({
     holders,
     releases: app.releases,
     ahead: [...runningOf(app), ...comingOf(app)],
@@ -59,18 +61,23 @@ export async function checkCoverage(
     unattested: new Set(unattested),
     accepted: options.accepted,
   })
-  const { entries, unreviewed } = review
-  const reviewed = new Set([...review.reviewed].map(({ id }) => id))
+  const { entries, unreviewed } = outcome
+  const reviewed = new Set([...outcome.reviewed].map(({ id }) => id))
 
   // Strict reviews take the place of a release's own reviews.
-  const inThisMode = (holder: Assessed): Assessed =>
+  const dropReviewsIfStrict = (holder: Assessed): Assessed =>
     options.strict ? withoutReviews(holder) : holder
-  const markOpenSettings = (verdict: Verdict): AppFacts => {
+  // Gives the verdict to each holder with "open" settings: those that the user has not accepted.
+  const markUnacceptedReleases = (verdict: Verdict): AppFacts => {
     const mark = (holder: Assessed): Assessed =>
-      withVerdict(inThisMode(holder), review.openSettings.has(holder) ? verdict : undefined)
+      withVerdict(
+        dropReviewsIfStrict(holder),
+        outcome.openSettings.has(holder) ? verdict : undefined,
+      )
     return replaceReleases(app, new Map(holders.map((holder) => [holder, mark(holder)])))
   }
 
+  // An outage can change the hash of a review, and such a hash is not offered for acceptance.
   const outages = [...provenance.outages.values(), ...configOutages]
   const stableReviews = outages.length > 0 ? keepStableReviews(entries, holders) : entries
   const isBlockedByOutage = stableReviews.length < entries.length
@@ -82,32 +89,35 @@ export async function checkCoverage(
       row: withOutages(provenance.row, outages),
       reviews: stableReviews,
       unattested: unattested.filter((image) => !provenance.outages.has(image)),
-      app: markOpenSettings(unknown('cannot be reviewed while a registry is unavailable')),
+      app: markUnacceptedReleases(unknown('cannot be reviewed while a registry is unavailable')),
     }
 
+  // Valid provenance is not enough: the checked images must also be all that the holders could run.
   let coverageVerdict: Verdict | undefined
   if (provenance.row.result === 'passed')
     coverageVerdict = worstVerdict(
-      evaluateSources(app, holders.map(inThisMode), sources, options.repositories),
-      review.hasOpenImages
+      evaluateSources(app, holders.map(dropReviewsIfStrict), sources, options.repositories),
+      outcome.hasOpenImages
         ? toReview('Such an image needs a review with its settings.')
         : undefined,
     )
 
-  const unreadConfigs = sources.filter(({ image }) => configs.get(image) === undefined).length
+  const unreadConfigCount = sources.filter(({ image }) => configs.get(image) === undefined).length
   return {
     row: extendRow(
       provenance.row,
       coverageVerdict,
-      unreadConfigs,
-      listWarnings(review, unattested),
+      unreadConfigCount,
+      listWarnings(outcome, unattested),
     ),
     sources,
     unreviewed,
     reviewed,
     reviews: entries,
     unattested,
-    app: markOpenSettings(toReview('has a command or settings that its provenance does not cover')),
+    app: markUnacceptedReleases(
+      toReview('has a command or settings that its provenance does not cover'),
+    ),
   }
 }
 
@@ -127,6 +137,7 @@ function listWarnings(
 ): string[] {
   const warnings: string[] = []
   if (openSettings.size > 0) warnings.push('Provenance does not cover the settings under review.')
+  // Once they are accepted, the images without provenance remain as warnings.
   if (!hasOpenImages)
     for (const image of unattested) warnings.push(`${image}: ${PHRASES.sourceUnknown}.`)
   return warnings
@@ -136,11 +147,11 @@ function listWarnings(
 function extendRow(
   row: Row,
   coverageVerdict: Verdict | undefined,
-  unreadConfigs: number,
+  unreadConfigCount: number,
   warnings: string[],
 ): Row {
   const { result, needsReview } = coverageVerdict ?? row
-  const sentences = [row.reason, coverageVerdict?.reason, describeUnread(unreadConfigs)]
+  const sentences = [row.reason, coverageVerdict?.reason, describeUnread(unreadConfigCount)]
   const reason = sentences.filter(Boolean).join(' ')
   return rowOf(
     'Source',
@@ -184,10 +195,12 @@ function evaluateSources(
     sources.flatMap(({ image, repository }) => (release?.images.includes(image) ? repository : []))
   // If no current image has provenance, the newest image that has it names the repository.
   const current = repositoriesOf(app.current)
-  const named =
+  const expectedRepositories =
     current.length > 0 ? current : sources.slice(0, 1).map((source) => source.repository)
   const worst = evaluateAll(holders, (holder) => {
-    const other = repositoriesOf(holder).find((repository) => !named.includes(repository))
+    const other = repositoriesOf(holder).find(
+      (repository) => !expectedRepositories.includes(repository),
+    )
     return worstVerdict(
       // The rows Release and History say whether such a release fails.
       holder.code.result === 'failed' ? unknown(holder.code.reason) : holder.code,

@@ -64,7 +64,7 @@ export function createEvidenceVerifier(
   now: () => Date,
 ): VerifyEvidence {
   return async (signer, attestation) => {
-    const certificates = await fetchVceks(attestation.evidence, config.collateral, anchors)
+    const certificates = await fetchMissingVcek(attestation.evidence, config.collateral, anchors)
 
     const wanted: Wanted = {}
     const verifyWith = (collateral: Collateral): Attested => {
@@ -123,19 +123,20 @@ function describeAttested(
   const details: Detail[] = [['hardware', TEE_NAMES[platformOfClaims(claims)]]]
   if (measurement !== undefined) details.push(['measurement', measurement])
 
+  // The evidence has passed already. It is appraised again only to learn of a grace period.
   let isInGrace = false
   appraiseEvidence(claims, policy, nowSeconds, [], () => {
     isInGrace = true
   })
 
   const bound = bindEvidence(claims, initdata, policy)
-  const withoutHardening = policy.requireHardenedBoot ? 'refused' : 'unhardened'
+  const bootIfUnhardened = policy.requireHardenedBoot ? 'refused' : 'unhardened'
   return {
     data,
     vouchedBy,
     ...(environment && { environment }),
     enforcesInitdata: bound.imageEnforcesInitdata,
-    boot: bound.imageHasHardenedBoot ? 'hardened' : withoutHardening,
+    boot: bound.imageHasHardenedBoot ? 'hardened' : bootIfUnhardened,
     isInGrace,
     details,
   }
@@ -152,7 +153,8 @@ const queriesAmd = (services: Services, anchors: Anchors): boolean =>
 const queriesIntel = (services: Services, anchors: Anchors): boolean =>
   anchors.tdx === INTEL_ANCHORS || isLoopbackUrl(services.intelUrl)
 
-async function fetchVceks(
+/** @returns The first candidate that AMD has. Empty if the evidence needs none, or is malformed. */
+async function fetchMissingVcek(
   text: unknown,
   services: Services,
   anchors: Anchors,
@@ -167,7 +169,7 @@ async function fetchVceks(
   const options = { timeoutMs: services.timeoutMs }
   for (const id of ids) {
     const url = vcekUrl(id, services.amdUrl)
-    const response = await download(url, CERTIFICATE_LIMIT, options).catch(asNothing)
+    const response = await download(url, CERTIFICATE_LIMIT, options).catch(ignoreFailedDownload)
     if (response !== undefined) return [response.body]
   }
   throw notAtKds('VCEK')
@@ -183,13 +185,16 @@ async function fetchCollateral(
   const crls: Crl[] = []
   const lists = queriesAmd(services, anchors) ? SNP_LISTS : []
   for (const list of lists.filter(({ product }) => product === wanted.product)) {
-    const der = await fetchSnpCrl(list, services, options).catch(asNothing)
+    const der = await fetchSnpCrl(list, services, options).catch(ignoreFailedDownload)
     if (der !== undefined) crls.push({ ...list, der })
   }
   if (wanted.product !== undefined && crls.length === 0) throw notAtKds('CRL')
 
   if (!queriesIntel(services, anchors) || wanted.fmspc === undefined) return { crls }
-  return { crls, tdx: await fetchTdxCollateral(wanted.fmspc, services, options).catch(asNothing) }
+  return {
+    crls,
+    tdx: await fetchTdxCollateral(wanted.fmspc, services, options).catch(ignoreFailedDownload),
+  }
 }
 
 const notAtKds = (files: string): EigenxError =>
@@ -197,7 +202,7 @@ const notAtKds = (files: string): EigenxError =>
     files,
   })
 
-function asNothing(error: unknown): undefined {
+function ignoreFailedDownload(error: unknown): undefined {
   if (error instanceof DownloadError || isEigenxError(error)) return undefined
   throw error
 }

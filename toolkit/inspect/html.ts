@@ -64,9 +64,10 @@ const OPEN_RELEASES = 8
 export function renderReport(report: Report): string {
   const { title } = summarise(report)
   const { app, url, rows } = report
-  const roots = describeRoots(report)
+  const rootsNotice = describeRoots(report)
   const checks = html`<h2>Checks</h2>\n<div class="card">${rows.map(check)}</div>`
-  // A returning reader came for the changes. A whole review can fill many screens.
+  // Changes to an accepted review go above the checks, since a returning reader came for them.
+  // A whole review goes below the checks, since it can fill many screens.
   const hasChanges = report.reviews?.some((review) => review.changes)
 
   return String(html`<!doctype html>
@@ -79,7 +80,7 @@ export function renderReport(report: Report): string {
 <main>
 <p class="brand">eigenx-tee · app verification report</p>
 ${header(report)}
-${roots && html`<p class="notice">${roots}</p>`}
+${rootsNotice && html`<p class="notice">${rootsNotice}</p>`}
 ${changesNotice(report)}
 ${hasChanges ? [reviews(report), checks] : [checks, reviews(report)]}
 ${unreviewedSettings(report)}
@@ -158,9 +159,11 @@ function reviews({ reviews = [], isStrict }: Report): Html | '' {
   const card = (review: ReviewEntry): Html => {
     const { hash, question, isAccepted, changes } = review
     const whole = table(withFirstRelease(review))
+    // Folding leaves in view what is still to be read: the changes, or the other reviews.
     const isFolded = changes !== undefined || (isAccepted && !isAllAccepted)
+    const changesTable = changes && html`${table(changes)}<p><small>${CHANGES_CAVEAT}</small></p>`
     const settings = isFolded
-      ? changes && html`${table(changes)}<p><small>${CHANGES_CAVEAT}</small></p>`
+      ? changesTable
       : html`<p><small>${nameReleases(review)}</small></p>${whole}`
     const acceptance = html`${isAccepted ? 'Accepted with' : 'Once you have read it, pass'} <code>--accept ${hash}</code>`
     return html`<section class="card padded review ${isAccepted ? 'passed' : 'unknown'}">
@@ -168,8 +171,8 @@ function reviews({ reviews = [], isStrict }: Report): Html | '' {
   <p class="finding">${isStrict ? acceptance : html`${isAccepted && 'Accepted. '}For the whole review and its hash, pass <code>--strict</code>`}</p>
   ${isFolded && fold(`The whole review, of ${nameReleases(review)}`, whole)}</section>`
   }
-  const open = reviews.some(({ changes }) => changes) ? CHANGES_TITLE : 'To review'
-  return html`<h2>${isAllAccepted ? 'Accepted reviews' : open}</h2>${reviews.map(card)}`
+  const openTitle = reviews.some(({ changes }) => changes) ? CHANGES_TITLE : 'To review'
+  return html`<h2>${isAllAccepted ? 'Accepted reviews' : openTitle}</h2>${reviews.map(card)}`
 }
 
 /** The release behind the URL comes first, since it may be the previous one. */
@@ -224,9 +227,9 @@ function chainOfTrust({
   }
   const hardware = find('Live')?.details.find(([label]) => label === 'hardware')?.[1]
   const shown = releases.find(({ id }) => id === (liveRelease ?? state?.current?.id))
-  const [image, ...images] = shown?.images ?? []
+  const [image, ...otherImages] = shown?.images ?? []
   const source = sources.find((candidate) => candidate.image === image)
-  const more = images.length > 0 ? ` and ${images.length} more` : ''
+  const more = otherImages.length > 0 ? ` and ${otherImages.length} more` : ''
   const digest = image?.split('sha256:')[1]
   const commit =
     source &&
@@ -258,9 +261,9 @@ function check(row: Row): Html {
 </section>`
 }
 
-function timeline({ releases, state, sources }: Report): Html | '' {
+function timeline({ releases, state: appState, sources }: Report): Html | '' {
   if (releases.length === 0) return ''
-  const readyAt = state?.pending?.readyAt
+  const readyAt = appState?.pending?.readyAt
   const item = ({
     id,
     state,

@@ -125,10 +125,12 @@ export async function evaluateApp(
   live: LiveResult,
 ): Promise<Omit<Findings, keyof Subject>> {
   const generations = listGenerationsInUse(facts, live)
+  // The releases that had, have or will get a key of these generations.
   const holders = allHoldersOf(facts, generations)
 
   const options = { repositories: [], accepted: [], readImageConfig, ...input }
   const coverage = await checkCoverage(facts, holders, options)
+  // `app` is `facts`, with the outcome of the reviews in the verdicts of its releases.
   const { app } = coverage
   const state = stateOf(app, set)
   const chainRows = listChainRows(coverage, set, holders, generations, options)
@@ -173,9 +175,11 @@ function listChainRows(
     options.repositories.length > 0 && coverage.reviews.some((review) => !review.isAccepted)
   const requireIfDue = (check: Row): Row => ({ ...check, required: check.required || isReviewDue })
 
+  // A row that depends on a review passes only by the user's acceptance, and is marked so.
   const hasCodeReview = ({ id }: Assessed): boolean => coverage.reviewed.has(id)
   const hasReview = (release: Assessed): boolean =>
     hasCodeReview(release) || release.reviews.identity.length > 0
+  // With --strict, the releases' own reviews do not apply.
   const hasSourceReview =
     coverage.unattested.length > 0 ||
     (!options.strict && holders.some(({ reviews }) => reviews.code.length > 0))
@@ -259,6 +263,7 @@ async function checkLive(
 
 export function stateOf(facts: AppFacts, { members }: SetFacts): AppState {
   const { owner, admins, status, timelock, current, pending, kept } = facts
+  // The earlier release, if any, that the pending one would make valid again.
   const revives = kept?.release === current ? undefined : kept?.release?.id.toString()
   const brief = ({ id, images, pins, workloads }: Assessed) => ({
     id: String(id),

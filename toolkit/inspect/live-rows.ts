@@ -85,8 +85,8 @@ function hasEnvironment({ release }: Assessed, sha256: string): boolean {
 const valuesOf = ({ release }: Assessed): unknown =>
   release && [release.encryptedEnv, declaredEnv(release)]
 
-/** The releases that pin the pod's initdata. */
-type Pinning = Record<'served' | 'all', readonly Assessed[]>
+/** The releases that pin the pod's initdata: those that operators serve now, and all on chain. */
+type MatchingReleases = Record<'served' | 'all', readonly Assessed[]>
 /** A row that has passed also has the pod's release and the source of its mnemonic. */
 type LiveRow = Row & { running?: Assessed; mnemonic?: string }
 
@@ -101,7 +101,7 @@ const undecided = (reason: string, details: Detail[]): Row =>
 async function liveRow(
   { visit, app, facts, verify }: LiveInput,
   signer: Signer,
-  pinning: Pinning,
+  matching: MatchingReleases,
 ): Promise<LiveRow> {
   if (signer.appId.toLowerCase() !== app)
     return fail(`The server says that it is another app, ${signer.appId}.`)
@@ -121,14 +121,14 @@ async function liveRow(
 
   const { algorithm, digest } = visit.document.attestation.initdata
   const details: Detail[] = [...attested.details, ['initdata', `${algorithm}:${digest}`]]
-  if (pinning.served.length === 0)
-    return unservedInitdataRow(pinning, facts.served, algorithm, details)
+  if (matching.served.length === 0)
+    return unservedInitdataRow(matching, facts.served, algorithm, details)
   if (!attested.enforcesInitdata) {
     const reason = 'The network file does not list this guest image as enforcing its configuration.'
     return undecided(reason, details)
   }
 
-  return runningReleaseRow(attested, pinning, facts.served[0], details)
+  return runningReleaseRow(attested, matching, facts.served[0], details)
 }
 
 function refusedEvidenceRow(
@@ -146,16 +146,17 @@ function refusedEvidenceRow(
 }
 
 function unservedInitdataRow(
-  pinning: Pinning,
+  matching: MatchingReleases,
   served: readonly Assessed[],
   algorithm: string,
   details: Detail[],
 ): Row {
-  const old = pinning.all.at(-1)
-  if (old !== undefined)
-    return fail(`The pod runs release ${old.id}, which operators do not serve now.`)
+  const unserved = matching.all.at(-1)
+  if (unserved !== undefined)
+    return fail(`The pod runs release ${unserved.id}, which operators do not serve now.`)
 
   // Pins are SHA-384 digests. Any other digest can be compared only with a known document.
+  // A release without pins rules out no configuration.
   const mayMatch = served.some(
     ({ pins, workloads }) =>
       pins.length === 0 || (algorithm !== 'sha384' && workloads.length < pins.length),
@@ -169,7 +170,7 @@ function unservedInitdataRow(
 /** Finds the served release whose values and secrets the pod has, and checks how the pod booted. */
 function runningReleaseRow(
   attested: Attested,
-  pinning: Pinning,
+  matching: MatchingReleases,
   newestServed: Assessed | undefined,
   evidenceDetails: Detail[],
 ): LiveRow {
@@ -181,16 +182,17 @@ function runningReleaseRow(
   const { sha256, mnemonic } = environment
   const details: Detail[] = [...evidenceDetails, ['environment', sha256], ['mnemonic', mnemonic]]
 
-  const booted = pinning.all.filter((release) => hasEnvironment(release, sha256))
+  const withSameEnvironment = matching.all.filter((release) => hasEnvironment(release, sha256))
   // Publishing a release again, to disclose it or to close its window, changes nothing for a pod.
-  const running = pinning.served.find((served) =>
-    booted.some((release) => isDeepStrictEqual(valuesOf(release), valuesOf(served))),
+  // So the pod counts as running any served release with the values that it booted with.
+  const running = matching.served.find((served) =>
+    withSameEnvironment.some((release) => isDeepStrictEqual(valuesOf(release), valuesOf(served))),
   )
   if (running === undefined)
     return fail(
-      booted[0] === undefined
+      withSameEnvironment[0] === undefined
         ? 'The pod has values or secrets that are not those of any release.'
-        : `The pod still has the values and secrets of release ${booted[0].id}, which operators do not serve now.`,
+        : `The pod still has the values and secrets of release ${withSameEnvironment[0].id}, which operators do not serve now.`,
       details,
     )
 

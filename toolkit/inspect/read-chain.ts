@@ -45,30 +45,31 @@ type Operator = OperatorSet['operators'][number]
 export async function readSet(chain: NetworkChain, nowSeconds: number): Promise<SetFacts> {
   const { reader, config, network } = chain
   const operatorSet = await readOperatorSet(reader, config.contracts)
-  const [{ output: winner, failure }, features, policies, registrar] = await Promise.all([
+  const [{ output: activeEpoch, failure }, features, policies, registrar] = await Promise.all([
     readActive(chain, domainOf(config), operatorSet),
     Promise.all(operatorSet.operators.map(askForFeatures)),
     Promise.all(operatorSet.operators.map(askForPolicy)),
     readRegistrar(chain, operatorSet),
   ])
-  const members = describeMembers(operatorSet, winner, features)
+  const members = describeMembers(operatorSet, activeEpoch, features)
 
   const networkPolicy = publishPolicy(config)
+  // `policies` is in the order of the registry, which may list other operators than the epoch does.
   const memberPolicies = members.map(({ address }) => policies[indexIn(operatorSet, address)])
   const differences = members.map(({ address }, index) => {
     const policy = memberPolicies[index]
     return { address, lines: policy && describeDifferences(networkPolicy, policy, MAX_DIFFERENCES) }
   })
 
-  const servesAppSign = members.map((member) => member.servesAppSign)
+  const servesAppSignByMember = members.map((member) => member.servesAppSign)
   const findUnlistedGuests =
-    winner &&
+    activeEpoch &&
     createGuestCheck(
       networkPolicy,
       memberPolicies,
-      winner.output.threshold,
+      activeEpoch.output.threshold,
       nowSeconds,
-      servesAppSign,
+      servesAppSignByMember,
     )
 
   return {
@@ -76,10 +77,10 @@ export async function readSet(chain: NetworkChain, nowSeconds: number): Promise<
     differences,
     methods: [networkPolicy, ...memberPolicies].flatMap((policy) => policy?.methods ?? []),
     findUnlistedGuests,
-    epoch: winner && {
-      number: winner.output.epoch,
-      threshold: winner.output.threshold,
-      masterPublicKey: bytesToHex(winner.output.mpk),
+    epoch: activeEpoch && {
+      number: activeEpoch.output.epoch,
+      threshold: activeEpoch.output.threshold,
+      masterPublicKey: bytesToHex(activeEpoch.output.mpk),
     },
     failure,
     pinnedKey: network.masterPublicKey ?? config.epoch.masterPublicKey,
@@ -116,18 +117,18 @@ function readRegistrar({ reader, config }: NetworkChain, { block }: OperatorSet)
  */
 function describeMembers(
   operatorSet: OperatorSet,
-  winner: Winner | undefined,
+  activeEpoch: Winner | undefined,
   features: readonly (readonly string[] | undefined)[],
 ) {
-  const established = winner && establishedMembers(winner, operatorSet.block.timestamp)
-  return (winner?.output.members ?? operatorSet.operators).map(({ address }) => {
+  const established = activeEpoch && establishedMembers(activeEpoch, operatorSet.block.timestamp)
+  return (activeEpoch?.output.members ?? operatorSet.operators).map(({ address }) => {
     const index = indexIn(operatorSet, address)
     const announced = features[index] ?? []
     const servesAppSign = announced.includes(APP_SIGN_FEATURE)
     return {
       address,
       url: operatorSet.operators[index]?.socket ?? '',
-      isNewcomer: established?.includes(address) === false,
+      isNewcomer: established !== undefined && !established.includes(address),
       enforcesPins: announced.includes(GENERATIONS_FEATURE) && !servesAppSign,
       servesAppSign,
     }
@@ -137,7 +138,7 @@ function describeMembers(
 /** @throws EigenxError CHAIN_*, CONTRACT_UNEXPECTED */
 export async function readApp(
   place: AppRef,
-  given: readonly Workload[],
+  givenInitdata: readonly Workload[],
   trust: Trust,
 ): Promise<AppFacts & { block: number }> {
   const { reader, appController, app } = place
@@ -145,21 +146,23 @@ export async function readApp(
   const { latest, current, pending } = state
 
   const context = { reader, contracts: { appController }, app, block: latest, latest }
+  const isServed = 'release' in served
+  // Only EigenCompute's AppController has admins. The status NONE means that there is no such app.
   const hasAdmins = !isOwnRegistry(appController) && state.status !== 'NONE'
-  const [history, previous, window, admins] = await Promise.all([
+  const [history, previous, keptByPending, admins] = await Promise.all([
     readAppHistory(context),
-    'release' in served ? served.previous?.().catch(refusalAsNothing()) : undefined,
-    pending && readWindow(context, pending),
+    isServed ? served.previous?.().catch(refusalAsNothing()) : undefined,
+    pending && readKeptRelease(context, pending),
     hasAdmins ? readUpgraders(place, latest) : undefined,
   ])
-  const servedReleases = 'release' in served ? [served.release, previous] : []
+  const servedReleases = isServed ? [served.release, previous] : []
 
   // Releases that the contract state names exist, even if the event scan missed them.
-  const namedByState = [current, pending, ...servedReleases, window?.release]
+  const namedByState = [current, pending, ...servedReleases, keptByPending?.release]
   const published = mergeReleases(history.releases, namedByState, pending)
   const hasMissedEvents = published.length > history.releases.length
 
-  const releases = assessReleases(published, given, trust)
+  const releases = assessReleases(published, givenInitdata, trust)
   const assessmentOf = (release: Release | undefined) =>
     releases.find((assessed) => isEntryOf(assessed, release))
 
@@ -174,7 +177,10 @@ export async function readApp(
     completeness: hasMissedEvents ? 'gaps' : history.completeness,
     current: assessmentOf(current),
     pending: assessmentOf(pending),
-    kept: window && { until: window.until, release: assessmentOf(window.release) },
+    kept: keptByPending && {
+      until: keptByPending.until,
+      release: assessmentOf(keptByPending.release),
+    },
     served: servedReleases.flatMap((release) => assessmentOf(release) ?? []),
     unavailable: state.unavailable?.shortMessage,
   }
@@ -204,8 +210,11 @@ function mergeReleases(
   return merged.toSorted((a, b) => Number(a.block.number - b.block.number))
 }
 
-/** The release that operators would serve beside `pending`. It may be any that was ever current. */
-async function readWindow(
+/**
+ * The release that operators would serve beside the pending one. It may be any that was ever current.
+ * @returns `undefined` if none is kept. If one is kept but cannot be read, only `until` is set.
+ */
+async function readKeptRelease(
   context: ReleaseContext,
   { publicEnv, block }: Release,
 ): Promise<{ release: Release | undefined; until: number } | undefined> {

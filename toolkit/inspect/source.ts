@@ -39,6 +39,7 @@ type Statement = { subjects: ReadonlySet<string>; verify: () => Promise<Build | 
 type Found = Omit<Attached, 'bundles'> & { statements: readonly Statement[] }
 type Problem = {
   image: string
+  /** The provenance is invalid (`failed`), cannot be verified, or is absent (`missing`). */
   kind: Refusal['kind'] | 'missing'
   reason: string
 }
@@ -65,17 +66,17 @@ export function parseRepository(text: string): string | undefined {
 }
 
 /**
- * @param isWhole - `images` are all that the pods run.
+ * @param isCompleteList - `images` are all that the pods run.
  * @param reviewable - Images that a user may accept without provenance. Those that have none are
  *   returned as `unattested`, and the caller must not pass the row before they are accepted.
  */
 export async function sourceRow(
   images: readonly string[],
-  isWhole: boolean,
+  isCompleteList: boolean,
   options: SourceOptions,
   reviewable: ReadonlySet<string> = new Set(),
 ): Promise<Sources> {
-  const required = options.repositories.length > 0
+  const isRepositoryRequired = options.repositories.length > 0
   const listed = images.slice(0, MAX_IMAGES)
   const checked = await checkImages(listed, options)
   const { sources, refused, outages, unread } = checked
@@ -84,37 +85,43 @@ export async function sourceRow(
     kind === 'missing' && reviewable.has(image)
   // An app without any image of the required repository is not that repository's app.
   const isAcceptable = (problem: Problem): boolean =>
-    isReviewable(problem) && (!required || sources.length > 0)
-  const missing = refused.filter(isAcceptable)
+    isReviewable(problem) && (!isRepositoryRequired || sources.length > 0)
+  const acceptable = refused.filter(isAcceptable)
   const problems = refused.filter((problem) => !isAcceptable(problem))
 
-  // A registry must not get an invalid bundle past the verdict by withholding another one.
-  const hasUnsettledFailure = problems.some(
+  // An invalid bundle beside an unread one gives only `unknown`. The row is then required, so that
+  // a registry cannot get the invalid bundle past the verdict by withholding the other.
+  const hasInvalidBesideUnread = problems.some(
     ({ kind, image }) => kind === 'failed' && unread.has(image),
   )
   const details = sources.flatMap(describeSource)
   const conclude = (result: Row['result'], reason: string): Sources => ({
-    row: row('Source', result, reason, { details, required: required || hasUnsettledFailure }),
+    row: row('Source', result, reason, {
+      details,
+      required: isRepositoryRequired || hasInvalidBesideUnread,
+    }),
     sources,
-    unattested: missing.map(({ image }) => image),
+    unattested: acceptable.map(({ image }) => image),
     outages,
   })
 
   // The image of the required repository may be one of those that were not read.
+  const mayBecomeAcceptable = (problem: Problem): boolean =>
+    unread.size > 0 && isReviewable(problem)
   const isCertain = (problem: Problem): boolean =>
-    !unread.has(problem.image) && !(unread.size > 0 && isReviewable(problem))
+    !unread.has(problem.image) && !mayBecomeAcceptable(problem)
   // A format that this version cannot verify says nothing against the image, even with --repo.
   const isFailure = ({ kind }: Problem): boolean =>
-    required ? kind !== 'unsupported' : kind === 'failed'
+    isRepositoryRequired ? kind !== 'unsupported' : kind === 'failed'
   const failures = problems.filter(isCertain).filter(isFailure)
 
   if (failures.length > 0) return conclude('failed', describe(failures))
   if (problems.length > 0) return conclude('unknown', describeDoubts(problems, isCertain, checked))
   if (listed.length < images.length)
     return conclude('unknown', `Only ${MAX_IMAGES} of ${images.length} images were checked.`)
-  if (!isWhole || listed.length === 0)
+  if (!isCompleteList || listed.length === 0)
     return conclude('unknown', 'Not every image of the release is known.')
-  return conclude('passed', `${describeBuilt(sources)} ${describeMissing(missing)}`.trim())
+  return conclude('passed', `${describeBuilt(sources)} ${describeMissing(acceptable)}`.trim())
 }
 
 async function checkImages(
@@ -214,10 +221,11 @@ async function checkImage(
     const reasons = new Set(refusals.map(({ reason }) => reason))
     return { image, kind, reason: [...reasons].join('; ') }
   }
+  // A stray statement is about none of the images that are being checked.
   const hasStray = statements.some(
     ({ subjects }) => ![...subjects].some((subject) => digests.has(subject)),
   )
-  // An accepted digest passes a missing bundle, so an unread one must not excuse the stray one.
+  // A user can accept `missing`, so an unread bundle must not soften this failure to `missing`.
   if (hasStray && (fault === undefined || isUnread))
     return { image, kind: 'failed', reason: 'its provenance is for another digest' }
   const reason = outage ?? fault ?? 'no build provenance was found'

@@ -64,6 +64,7 @@ export type Registry = {
 type Endpoint = Pick<Registry, 'refusal'> & {
   host: string
   repository: string
+  /** How the message of a network error names the registry. */
   peer: string
   /** Why configured logins could not be used. */
   loginFaults: Set<string>
@@ -78,6 +79,7 @@ export function openRegistry(
   { isAnonymous = false } = {},
 ): Registry {
   const host = hostOf(domain ?? DOCKER_REGISTRY)
+  // Docker Hub keeps official images under library/: `nginx` is `library/nginx`.
   const repository = host === DOCKER_REGISTRY && !path.includes('/') ? `library/${path}` : path
   const name = [domain, path].filter(Boolean).join('/')
 
@@ -86,6 +88,7 @@ export function openRegistry(
       hint: cause?.hint === CA_HINT ? CA_HINT : LOGIN_HINT,
       cause,
     })
+  // Requests update these two: `authorize` records the login, and `bodyOrThrow` a denial.
   const loginFaults = new Set<string>()
   const access = { isAnonymous, hasUsedLogin: false, isDenied: false }
   const endpoint = { access, host, repository, refusal, loginFaults, peer: `the registry ${host}` }
@@ -113,7 +116,7 @@ function openSession(endpoint: Endpoint): { get: Get; hasResponded: () => boolea
   const get: Get = async (resource, transfer) => {
     const url = `${scheme}://${host}/v2/${repository}/${resource}`
     if (!URL.canParse(url)) throw refusal('its address is invalid')
-    let response = await follow(endpoint, new URL(url), authorization, transfer)
+    let response = await getFollowingRedirects(endpoint, new URL(url), authorization, transfer)
     hasResponded = true
 
     // A token can expire between layers. Only a challenge from the registry's origin gets the
@@ -121,9 +124,9 @@ function openSession(endpoint: Endpoint): { get: Get; hasResponded: () => boolea
     if (response.status === 401 && response.origin === new URL(url).origin) {
       const challenge = String(response.headers?.['www-authenticate'] ?? '')
       authorization = await authorize(endpoint, challenge)
-      response = await follow(endpoint, new URL(url), authorization, transfer)
+      response = await getFollowingRedirects(endpoint, new URL(url), authorization, transfer)
     }
-    return bodyOf(endpoint, response)
+    return bodyOrThrow(endpoint, response)
   }
   return { get, hasResponded: () => hasResponded }
 }
@@ -168,7 +171,7 @@ async function send(request: HttpRequest): Promise<HttpResponse> {
 }
 
 /** Credentials stay with the first origin: layers are often redirected to presigned storage URLs. */
-async function follow(
+async function getFollowingRedirects(
   { peer, refusal }: Endpoint,
   first: URL,
   authorization: string | undefined,
@@ -199,7 +202,7 @@ async function follow(
   throw refusal(`it redirects more than ${MAX_REDIRECTS} times`)
 }
 
-function bodyOf(
+function bodyOrThrow(
   { refusal, loginFaults, access }: Endpoint,
   { status, body }: HttpResponse,
 ): Uint8Array {
@@ -245,6 +248,7 @@ async function authorize(endpoint: Endpoint, challenge: string): Promise<string 
   endpoint.access.hasUsedLogin ||= account !== undefined
   const basic =
     account && `Basic ${Buffer.from(`${account.user}:${account.secret}`).toString('base64')}`
+
   const bearer = /(?:^|,)\s*bearer (.*)/i.exec(challenge)?.[1]
   if (bearer === undefined) return basic
   const field = (name: string): string | undefined =>
@@ -253,6 +257,7 @@ async function authorize(endpoint: Endpoint, challenge: string): Promise<string 
   const realm = field('realm') ?? ''
   if (!URL.canParse(realm) || !isSecureUrl(realm))
     throw endpoint.refusal('it wants the password sent to a server without TLS')
+
   const wanted = {
     service: field('service') ?? '',
     scope: field('scope') ?? `repository:${endpoint.repository}:pull`,
@@ -260,6 +265,7 @@ async function authorize(endpoint: Endpoint, challenge: string): Promise<string 
   const url = new URL(realm)
   for (const [key, value] of Object.entries(wanted)) url.searchParams.set(key, value)
   const grant = { grant_type: 'refresh_token', client_id: 'eigenx-tee', ...wanted }
+  // An identity token is exchanged with an OAuth 2 POST. A password, or no login, uses GET.
   const response = await (account?.user === TOKEN_USER
     ? send({
         ...JSON_LIMITS,
@@ -269,8 +275,8 @@ async function authorize(endpoint: Endpoint, challenge: string): Promise<string 
         headers: { ...HEADERS, 'content-type': 'application/x-www-form-urlencoded' },
         body: String(new URLSearchParams({ ...grant, refresh_token: account.secret })),
       })
-    : follow(endpoint, url, basic, JSON_LIMITS))
-  const { data } = Tokens.safeParse(tryJson(bodyOf(endpoint, response)))
+    : getFollowingRedirects(endpoint, url, basic, JSON_LIMITS))
+  const { data } = Tokens.safeParse(tryJson(bodyOrThrow(endpoint, response)))
   if (data === undefined) throw endpoint.refusal('its token server returned no token')
   return `Bearer ${data.token || data.access_token || ''}`
 }

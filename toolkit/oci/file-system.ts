@@ -11,6 +11,7 @@ const MAX_LINKS = 40
 /** Kept at the first scan of a layer; any other file costs a second one. */
 const USUAL_FILES = ['/etc/passwd', '/etc/group']
 
+/** Reads one layer: all its entries, with the content of only the `wanted` files. */
 type Scan = (wanted: readonly string[]) => Promise<Layer>
 type Found = { path: string; entry: LayerEntry; scan: Scan }
 /** The layers, the top one first. `load` scans a layer when it is first needed. */
@@ -49,6 +50,7 @@ async function readFile(stack: Stack, path: string): Promise<string> {
   const found = await lookUp(stack, await resolveSymlinks(stack, path))
   if (found?.entry.type !== 'file') return ''
 
+  // The first scan kept only the content of USUAL_FILES.
   const entry =
     'content' in found.entry ? found.entry : (await found.scan([found.path])).get(found.path)
   return (entry?.type === 'file' && entry.content) || ''
@@ -58,6 +60,7 @@ async function listLinks(stack: Stack): Promise<Record<string, string>> {
   const links: Record<string, string> = {}
   for (const scan of stack.topDown)
     for (const [path, { type }] of await stack.load(scan)) {
+      // A hard link (`link`) may lead to a symbolic link, and a higher layer may replace either.
       if (type !== 'symlink' && type !== 'link') continue
       const entry = (await lookUp(stack, path))?.entry
       if (entry?.type === 'symlink') links[path] = entry.target
@@ -71,6 +74,7 @@ async function ownerOf(stack: Stack, path: string): Promise<number> {
     const layer = await stack.load(scan)
     const entry = layer.get(resolved)
     if (entry !== undefined && entry.type !== 'directory') break
+    // A directory that this layer only implies has no `uid`, and keeps the owner of a lower layer.
     if (entry?.uid !== undefined) return entry.uid
     if (hidesLower(layer, resolved)) break
   }
@@ -91,11 +95,16 @@ async function hasFilesIn(stack: Stack, path: string): Promise<boolean> {
 }
 
 /** Follows hard links, whose target is the file as it was in their own layer. */
-async function lookUp(stack: Stack, path: string, from = 0, links = 0): Promise<Found | undefined> {
+async function lookUp(
+  stack: Stack,
+  path: string,
+  firstLayer = 0,
+  links = 0,
+): Promise<Found | undefined> {
   if (links > MAX_LINKS) throw new LayerError(`${path} is a link that loops`)
 
   const { topDown, load } = stack
-  for (const scan of topDown.slice(from)) {
+  for (const scan of topDown.slice(firstLayer)) {
     const layer = await load(scan)
     const entry = layer.get(path)
     if (entry?.type === 'link')
@@ -128,10 +137,11 @@ async function resolveSymlinks(stack: Stack, path: string): Promise<string> {
 function hidesLower(layer: Layer, path: string): boolean {
   if (path === '/') return false
   const { dir, base } = posix.parse(path)
+  // `.wh.NAME` removes NAME, and `.wh..wh..opq` all that lower layers have in its directory.
   const isWhiteout = [`.wh.${base}`, '.wh..wh..opq'].some((name) =>
     layer.has(posix.join(dir, name)),
   )
-  return (
-    isWhiteout || (layer.get(dir)?.type ?? 'directory') !== 'directory' || hidesLower(layer, dir)
-  )
+  const parent = layer.get(dir)
+  const isParentReplaced = parent !== undefined && parent.type !== 'directory'
+  return isWhiteout || isParentReplaced || hidesLower(layer, dir)
 }

@@ -32,7 +32,7 @@ import {
   YEAR_SECONDS,
 } from './certificates.ts'
 // A healthy guest on a patched host, with the members of the `sev` crate in their order.
-import healthy from './snp-report.json' with { type: 'json' }
+import healthyReport from './snp-report.json' with { type: 'json' }
 
 export const RSA = {
   name: 'RSA-PSS',
@@ -43,7 +43,7 @@ export const RSA = {
 export const PSS = { name: 'RSA-PSS', hash: 'SHA-384', saltLength: 48 } as const
 
 /** The launch digest of the simulated guest image, 48 bytes in hex. */
-export const SIMULATED_MEASUREMENT = bytesToHex(Uint8Array.from(healthy.measurement))
+export const SIMULATED_MEASUREMENT = bytesToHex(Uint8Array.from(healthyReport.measurement))
 
 export type AmdHost = {
   processor: 'Milan' | 'Genoa'
@@ -75,7 +75,7 @@ async function readAuthority(): Promise<CryptoKeyPair> {
 /** As on hardware, one chip at one TCB always has the same key, so a stored VCEK stays valid. */
 async function deriveChipKey(): Promise<CryptoKeyPair> {
   const secret = new Uint8Array(
-    await crypto.subtle.digest('SHA-384', Uint8Array.from(healthy.chip_id)),
+    await crypto.subtle.digest('SHA-384', Uint8Array.from(healthyReport.chip_id)),
   )
   const point = p384.getPublicKey(secret, false)
   const jwk = {
@@ -103,7 +103,7 @@ export type Amd = Processor & {
 
 type Chip = {
   processor: AmdHost['processor']
-  tcb: typeof healthy.reported_tcb
+  tcb: typeof healthyReport.reported_tcb
   kind: 'VCEK' | 'VLEK'
   /** Only with a VLEK. */
   cspId: string | undefined
@@ -120,7 +120,7 @@ export async function createAmd(
   cspId?: string,
   { processor, minimumTcb }: AmdHost = { processor: 'Milan' },
 ): Promise<Amd> {
-  const tcb = { ...healthy.reported_tcb, ...minimumTcb }
+  const tcb = { ...healthyReport.reported_tcb, ...minimumTcb }
   const kind = cspId === undefined ? 'VCEK' : 'VLEK'
   const [authority, keys] = await Promise.all([readAuthority(), deriveChipKey()])
   const chip: Chip = { processor, tcb, kind, cspId, keys }
@@ -135,7 +135,7 @@ export async function createAmd(
       })
 
     // The agent returns the report's fields as JSON, but the firmware signs their binary
-    // encoding.
+    // encoding. Parsing evidence with a blank signature yields that encoding.
     const unsigned = toEvidence({ r: repeat(0, SIGNATURE_HALF), s: repeat(0, SIGNATURE_HALF) })
     const encoded = parseAaSnpEvidence(unsigned).report
     return toEvidence(signReport(encoded, KeyObject.from(keys.privateKey)))
@@ -148,6 +148,7 @@ export async function createAmd(
   }
 }
 
+/** The root (ARK) certifies the ASK, which issues VCEKs, and the ASVK, which issues VLEKs. */
 async function issueCertificates(authority: CryptoKeyPair, chip: Chip, now: number) {
   const { processor, kind } = chip
   const certify = (
@@ -193,13 +194,13 @@ function leafExtensions({ processor, tcb, cspId }: Chip): Extension[] {
     amdExtension('2', new IA5String({ value: MODELS[processor].name }).toBER()),
     ...certified.map((value, i) => amdExtension(`3.${i + 1}`, new Integer({ value }).toBER())),
     cspId === undefined
-      ? amdExtension('4', Uint8Array.from(healthy.chip_id))
+      ? amdExtension('4', Uint8Array.from(healthyReport.chip_id))
       : amdExtension('5', new IA5String({ value: cspId }).toBER()),
   ]
 }
 
 function kdsPathOf({ processor, tcb }: Chip): string {
-  const hwid = bytesToHex(Uint8Array.from(healthy.chip_id))
+  const hwid = bytesToHex(Uint8Array.from(healthyReport.chip_id))
   const levels = `blSPL=${tcb.bootloader}&teeSPL=${tcb.tee}&snpSPL=${tcb.snp}&ucodeSPL=${tcb.microcode}`
   return `/vcek/v1/${processor}/${hwid}?${levels}`
 }
@@ -211,14 +212,14 @@ function makeReport(
   reportData: Uint8Array,
 ) {
   return {
-    ...healthy,
+    ...healthyReport,
     cpuid_mod_id: MODELS[processor].id,
     current_tcb: tcb,
     reported_tcb: tcb,
     committed_tcb: tcb,
     launch_tcb: tcb,
     ...(kind === 'VLEK' && { key_info: SIGNED_BY_VLEK, chip_id: repeat(0, 64) }),
-    policy: debug ? healthy.policy | DEBUG : healthy.policy,
+    policy: debug ? healthyReport.policy | DEBUG : healthyReport.policy,
     ...(measurement && { measurement: [...measurement] }),
     ...(idKeyDigest && { id_key_digest: [...idKeyDigest] }),
     report_data: [...reportData],

@@ -26,19 +26,20 @@ export async function runContainer(
   { engine, state, container = '' }: ContainerOptions,
   args: readonly string[],
 ): Promise<number> {
-  const given = await readEnvironment(state, 'container-environment', container)
-  const opened = await readEnvironment(state, 'environment', container)
-  const variables = Object.entries({ ...given, [SIMULATOR_ENDPOINT]: HELPER_SOCKET })
+  // A container's own variables show which values are secrets. Those of a process have them opened.
+  const sealedEnv = await readEnvironment(state, 'container-environment', container)
+  const openedEnv = await readEnvironment(state, 'environment', container)
+  const variables = Object.entries({ ...sealedEnv, [SIMULATOR_ENDPOINT]: HELPER_SOCKET })
   const secrets = Object.fromEntries(
     variables.flatMap(([name, value]) =>
       value.startsWith('sealed.') || countPlaceholders(value) > 0
-        ? [[name, opened[name] ?? '']]
+        ? [[name, openedEnv[name] ?? '']]
         : [],
     ),
   )
 
   // A container that `helper_access` does not list is relayed to the port, which refuses it.
-  const relay = createRelay(opened[SIMULATOR_ENDPOINT] ?? '')
+  const relay = createRelay(openedEnv[SIMULATOR_ENDPOINT] ?? '')
   const parent = await makeTemporarySocketFolder('eigenx-')
   try {
     const folder = join(parent, 'run')
@@ -50,11 +51,11 @@ export async function runContainer(
     const mount = ['--volume', `${folder}:${dirname(HELPER_SOCKET)}:ro`]
     // Secrets go by name, to stay out of the process list. Other variables stay out of the engine's own
     // environment, where an image's DOCKER_HOST would choose the daemon.
-    const names = variables.flatMap(([name, value]) => [
+    const envOptions = variables.flatMap(([name, value]) => [
       '--env',
       Object.hasOwn(secrets, name) ? name : `${name}=${value}`,
     ])
-    return await runCommand([engine, 'run', '--rm', ...mount, ...names, ...args], secrets)
+    return await runCommand([engine, 'run', '--rm', ...mount, ...envOptions, ...args], secrets)
   } finally {
     relay.close()
     await rm(parent, { recursive: true, force: true })

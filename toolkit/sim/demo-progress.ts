@@ -33,6 +33,7 @@ export function showProgress(story: Story, progress: DevnetProgress): void {
       )
       return
     case 'posted':
+      // The posted key may not be the one that counts, so only 'genesis' prints a key.
       return
     case 'genesis':
       showGenesis(story, progress.genesis)

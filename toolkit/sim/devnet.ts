@@ -129,13 +129,18 @@ async function assemble(options: DevnetOptions, cleanup: Cleanup): Promise<Devne
     cleanup,
     report,
   }
-  const [vendor, cliPath, prepared] = await settleAll(
+  const [vendor, cliPath, preparedChain] = await settleAll(
     [createVendor(options.tee ?? 'snp', options.vcek), locateCli(), prepareChain(chainInput)],
     cleanup.run,
   )
-  const { chain, contracts, agentPort } = prepared
+  const { chain, contracts, agentPort } = preparedChain
 
-  const operators = await startOperators(prepared, { vendor, cliPath, folder }, options, cleanup)
+  const operators = await startOperators(
+    preparedChain,
+    { vendor, cliPath, folder },
+    options,
+    cleanup,
+  )
   report({ step: 'operators', operators })
 
   const machine = await startMachine({ vendor, cliPath, folder, cleanup, port: agentPort })
@@ -144,7 +149,8 @@ async function assemble(options: DevnetOptions, cleanup: Cleanup): Promise<Devne
     options,
     cleanup.signal,
   )
-  const members = operators.filter(({ address }) => prepared.members.includes(address))
+  // On a resumed chain, some of the saved operators may have left the set.
+  const members = operators.filter(({ address }) => preparedChain.members.includes(address))
   const { genesis, app } = await publishDuringDkg(contracts, members, publish, options, cleanup)
   await callAnvil(chain.url, [['evm_setIntervalMining', [BLOCK_TIME_SECONDS]]])
   report({ step: 'app', app })
@@ -159,7 +165,7 @@ async function assemble(options: DevnetOptions, cleanup: Cleanup): Promise<Devne
     genesis,
     app,
     machine,
-    save: () => saveState(prepared, folder, keyFolder),
+    save: () => saveState(preparedChain, folder, keyFolder),
     stop: cleanup.run,
   }
 }
@@ -182,13 +188,14 @@ async function startOperators(
   const kds = await startKds(vendor.vceks ?? new Map())
   cleanup.add(kds.stop)
 
-  const listed = await vendor.equip(folder)
+  const vendorTrust = await vendor.equip(folder)
   const environment = {
     cliPath: options.operatorCli ?? cliPath,
     contracts,
     operatorCount: planned.length,
     trust: {
-      ...(options.operatorCli ? withoutHardenedBoot(listed) : listed),
+      // Another release's program may not know `hardened_boot`.
+      ...(options.operatorCli ? withoutHardenedBoot(vendorTrust) : vendorTrust),
       collateral: { amd_url: kds.url },
     },
     overrides: options.config ?? {},
@@ -242,8 +249,8 @@ async function publishDuringDkg(
     report({ step: 'genesis', genesis: result })
     return result
   })
-  // Runs during the DKG's windows, so that the release and the key become final at about the
-  // same time.
+  // The DKG posts its key to the EpochLog seconds before the key is active. Publishing meanwhile
+  // lets the release and the key become final at about the same time.
   const publishingEarly = foreseeKey(contracts, signal).then(async (masterPublicKey) => {
     report({ step: 'posted' })
     return {
@@ -259,6 +266,6 @@ async function publishDuringDkg(
   return { genesis, app: await publish(genesis.masterPublicKey) }
 }
 
-/** Operators before 0.4.0 refuse that key. */
+/** Operators before 0.4.0 refuse the setting `hardened_boot`. */
 const withoutHardenedBoot = (config: ConfigOverrides): ConfigOverrides =>
   JSON.parse(JSON.stringify(config, (key, value) => (key === 'hardened_boot' ? undefined : value)))

@@ -65,11 +65,11 @@ export const gcpPcrs = (launch: Omit<Launch, 'debug'>): readonly Uint8Array[] =>
 
 /** @param modulusLength - Google's keys have 4096 bits, which take seconds to generate. */
 export async function createGoogle(now: number, modulusLength = 2048): Promise<Google> {
-  const makeAuthority = (): Promise<CryptoKeyPair> =>
+  const makeRsaKeys = (): Promise<CryptoKeyPair> =>
     crypto.subtle.generateKey({ ...RSA, modulusLength }, true, ['sign', 'verify'])
-  const [root, issuing, attestation] = await Promise.all([
-    makeAuthority(),
-    makeAuthority(),
+  const [rootKeys, intermediateKeys, attestationKeys] = await Promise.all([
+    makeRsaKeys(),
+    makeRsaKeys(),
     makeKeys('P-256'),
   ])
 
@@ -81,26 +81,26 @@ export async function createGoogle(now: number, modulusLength = 2048): Promise<G
       issuer: ROOT,
       notBefore: now - DAY_SECONDS,
       notAfter: now + 30 * YEAR_SECONDS,
-      publicKey: root.publicKey,
-      signingKey: root.privateKey,
+      publicKey: rootKeys.publicKey,
+      signingKey: rootKeys.privateKey,
       signingAlgorithm: RSA,
       extensions: asAuthority(),
       ...changes,
     })
 
   const certifyIntermediate: Certify = (changes) =>
-    certify({ subject: INTERMEDIATE, publicKey: issuing.publicKey, ...changes })
+    certify({ subject: INTERMEDIATE, publicKey: intermediateKeys.publicKey, ...changes })
   const certifyKey: Certify = (changes) =>
     certify({
       subject: `CN=${SIMULATED_GCE.instanceId}`,
       issuer: INTERMEDIATE,
-      publicKey: attestation.publicKey,
-      signingKey: issuing.privateKey,
+      publicKey: attestationKeys.publicKey,
+      signingKey: intermediateKeys.privateKey,
       extensions: keyExtensions(),
       ...changes,
     })
 
-  const [anchor, intermediate, certificate] = await Promise.all([
+  const [rootCertificate, intermediate, certificate] = await Promise.all([
     certify(),
     certifyIntermediate(),
     certifyKey(),
@@ -108,13 +108,13 @@ export async function createGoogle(now: number, modulusLength = 2048): Promise<G
 
   const makeQuote: Google['quote'] = (pcrs, nonce, selection = [...pcrs.keys()]) => {
     const quote = encodeQuote({ nonce, selection }, pcrs)
-    const signature = signRaw('sha256', quote, KeyObject.from(attestation.privateKey))
+    const signature = signRaw('sha256', quote, KeyObject.from(attestationKeys.privateKey))
     return { quote, signature, pcrs, certificate, intermediate }
   }
 
   return {
-    anchors: { roots: [anchor] },
-    chainPem: [intermediate, anchor].map(encodeCertificatePem).join(''),
+    anchors: { roots: [rootCertificate] },
+    chainPem: [intermediate, rootCertificate].map(encodeCertificatePem).join(''),
     certificate,
     intermediate,
     certifyIntermediate,
@@ -134,6 +134,7 @@ export function keyExtensions({
     new Constructed({ idBlock: { tagClass: 3, tagNumber }, value: [block] })
   const text = (value: string): Utf8String => new Utf8String({ value })
   const flags = [isProduction, true, false, false, false].map((value) => new Asn1Boolean({ value }))
+  // Each property gets its index as its context-specific tag: [0], [1] and so on.
   const properties = new Sequence({ value: [new Integer({ value: 0 }), ...flags].map(tagged) })
   const { zone, project, instanceId } = SIMULATED_GCE
   const instance = new Sequence({

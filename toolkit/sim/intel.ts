@@ -96,14 +96,20 @@ export async function createIntel(now: number): Promise<SimulatedIntel> {
     pckCrlIssuerChain: [platformCertificate, rootCertificate],
   }
 
-  const pem = [pckCertificate, platformCertificate, rootCertificate]
+  const pckChainPem = [pckCertificate, platformCertificate, rootCertificate]
     .map(encodeCertificatePem)
     .join('')
   return {
     anchors: { roots: [rootCertificate] },
     collateral,
     attest: (launch, reportData) => {
-      const quote = makeQuote(launch, reportData, attestation.keys, pck.keys.privateKey, pem)
+      const quote = makeQuote(
+        launch,
+        reportData,
+        attestation.keys,
+        pck.keys.privateKey,
+        pckChainPem,
+      )
       return JSON.stringify({ cc_eventlog: toBase64(SIM_BOOT_LOG), quote: toBase64(quote) })
     },
   }
@@ -208,14 +214,14 @@ function makeQuote(
   reportData: Uint8Array,
   attestation: CryptoKeyPair,
   pck: CryptoKey,
-  pem: string,
+  pckChainPem: string,
 ): Uint8Array {
   const report = encodeTdReport(launch, reportData)
-  const signed = concatBytes(
+  const headerAndReport = concatBytes(
     uintLE(5, 2), // version
     uintLE(2, 2), // ECDSA P-256
     uintLE(0x81, 4), // TDX
-    new Uint8Array(4),
+    new Uint8Array(4), // reserved
     hexToBytes(INTEL_QE_VENDOR),
     new Uint8Array(20), // user data
     uintLE(3, 2), // TD 1.5
@@ -224,16 +230,16 @@ function makeQuote(
   )
 
   const attestationKey = pointOf(attestation.publicKey)
-  const certificationData = certifyAttestationKey(attestationKey, pck, pem)
+  const certificationData = certifyAttestationKey(attestationKey, pck, pckChainPem)
 
   const signatureData = concatBytes(
-    signRaw('sha256', signed, KeyObject.from(attestation.privateKey)),
+    signRaw('sha256', headerAndReport, KeyObject.from(attestation.privateKey)),
     attestationKey,
     uintLE(6, 2), // QE report with certification data
     uintLE(certificationData.length, 4),
     certificationData,
   )
-  return concatBytes(signed, uintLE(signatureData.length, 4), signatureData)
+  return concatBytes(headerAndReport, uintLE(signatureData.length, 4), signatureData)
 }
 
 function encodeTdReport(
@@ -247,7 +253,7 @@ function encodeTdReport(
     uintLE(debug ? TD_ATTRIBUTES | TD_DEBUG : TD_ATTRIBUTES, 8),
     uintLE(0x602e7, 8), // XFAM
     measurement,
-    fitDigest(digest, 48),
+    fitDigest(digest, 48), // MRCONFIGID
     new Uint8Array(48 + 48), // MROWNER, MROWNERCONFIG
     ...SIM_BOOT_RTMRS,
     reportData,
@@ -260,21 +266,21 @@ function encodeTdReport(
 function certifyAttestationKey(
   attestationKey: Uint8Array,
   pck: CryptoKey,
-  pem: string,
+  pckChainPem: string,
 ): Uint8Array {
   const authData = Uint8Array.from({ length: 32 }, (_, index) => index)
   const qeReport = concatBytes(
     new Uint8Array(48), // CPUSVN, MISCSELECT
     hexToBytes('1500000000000000e700000000000000'), // ATTRIBUTES
     new Uint8Array(32).fill(0xe1), // MRENCLAVE
-    new Uint8Array(32),
+    new Uint8Array(32), // reserved
     hexToBytes(documents.qeIdentity.mrsigner),
-    new Uint8Array(96),
+    new Uint8Array(96), // reserved
     uintLE(documents.qeIdentity.isvprodid, 2),
     uintLE(6, 2), // ISVSVN
-    new Uint8Array(60),
-    createHash('sha256').update(attestationKey).update(authData).digest(),
-    new Uint8Array(32),
+    new Uint8Array(60), // reserved
+    createHash('sha256').update(attestationKey).update(authData).digest(), // REPORTDATA
+    new Uint8Array(32), // the rest of REPORTDATA
   )
 
   return concatBytes(
@@ -283,8 +289,8 @@ function certifyAttestationKey(
     uintLE(authData.length, 2),
     authData,
     uintLE(5, 2), // PCK certificate chain
-    uintLE(pem.length + 1, 4),
-    utf8ToBytes(`${pem}\0`),
+    uintLE(pckChainPem.length + 1, 4), // with the final NUL
+    utf8ToBytes(`${pckChainPem}\0`),
   )
 }
 

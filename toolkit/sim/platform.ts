@@ -62,7 +62,7 @@ const DATA = 'what one reader may know'
 
 /** Starts a manager in the pod with this socket, with a gateway and an authorized reader. */
 export async function startReader(platform: Platform, socketPath: string) {
-  const { publicKey, output } = platform
+  const { publicKey, output: certifiedDkgOutput } = platform
 
   // The manager reaches the operators through this exchange, so that `read` can make one of them lie.
   let forged: ReturnType<typeof forgeResponse> | undefined
@@ -70,24 +70,29 @@ export async function startReader(platform: Platform, socketPath: string) {
     const response = await requestBytes(request)
     return request.url === forged?.url ? { ...response, body: forged.body } : response
   }
-  const [manager, key] = await Promise.all([
+  const [manager, readerKey] = await Promise.all([
     startTenantManager(platform, socketPath, exchange),
     createDelegationKey({ sealed: true }),
   ])
   const managerUrl = `http://127.0.0.1:${manager.port}`
-  const stored = encryptForKey({ publicKey, data: DATA })
+  const encrypted = encryptForKey({ publicKey, data: DATA })
 
   /** @param byzantine - An operator whose response is replaced by one from a wrong share. */
   const read = async (byzantine?: Operator) => {
     const message = {
-      ephemeralPubKey: stored.ephemeralPubKey,
-      targetPubKey: key.encryptionPubKey,
+      ephemeralPubKey: encrypted.ephemeralPubKey,
+      targetPubKey: readerKey.encryptionPubKey,
     }
     forged = byzantine && forgeResponse(byzantine, message)
     const encryptedSharedSecret = await requestDelegation(platform, managerUrl, message)
 
-    const loadOutput = async () => output
-    const opened = await decryptDelegated({ ...stored, ...key, encryptedSharedSecret, loadOutput })
+    const loadOutput = async () => certifiedDkgOutput
+    const opened = await decryptDelegated({
+      ...encrypted,
+      ...readerKey,
+      encryptedSharedSecret,
+      loadOutput,
+    })
     return { isRight: new TextDecoder().decode(opened.data) === DATA, liars: opened.liars }
   }
   return { platform, managerUrl, read, stop: manager.stop }
@@ -143,7 +148,8 @@ function forgeResponse(
   { ephemeralPubKey, targetPubKey }: Omit<SignedDelegation, 'authorization'>,
 ) {
   const ephemeral = parseHex(ephemeralPubKey) ?? new Uint8Array()
-  const { partials, proof } = delegate(2n, [ephemeral])
+  const wrongShare = 2n
+  const { partials, proof } = delegate(wrongShare, [ephemeral])
   const [partial = ephemeral] = partials
   const target = parseHex(targetPubKey.slice(SEALED_PREFIX.length)) ?? new Uint8Array()
   const part = sealedPartial.encode({ operator, ephemeral, partial, proof })

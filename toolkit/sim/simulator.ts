@@ -28,7 +28,7 @@ const WALLET_BALANCE = `0x${(100n * 10n ** 18n).toString(16)}`
  * Seconds between blocks. The node keeps a few thousand states, and pods need the earliest: at one
  * block a second, no pod could start after an hour.
  */
-const BLOCK_TIMES = { upgrade: 1, rest: 4 }
+const BLOCK_TIMES = { busy: 1, idle: 4 }
 
 export const OWN_APP =
   'The pod now runs the simulator’s own app, which has another wallet than your app. To run your app again: eigenx-tee deploy'
@@ -51,23 +51,23 @@ export async function createSimulator(
     upgrade: () => upgradeOwnApp(devnet, runner, release, signal),
     apply: (path) => applyFolder(devnet, runner, path, place.readFolder),
     'restart-pod': () => runner.boot(),
-    'kill-operator': (given) => killOperator(devnet, given),
-    'start-operator': (given) => restartOperator(devnet, given, reader !== undefined),
-    fund: (given) => fund(devnet, runner, given),
-    'read-data': async (given) => {
-      const byzantine = given === '' ? undefined : chooseOperator(devnet, given, 'running')
+    'kill-operator': (argument) => killOperator(devnet, argument),
+    'start-operator': (argument) => restartOperator(devnet, argument, reader !== undefined),
+    fund: (argument) => fund(devnet, runner, argument),
+    'read-data': async (argument) => {
+      const byzantine = argument === '' ? undefined : chooseOperator(devnet, argument, 'running')
       reader ??= await openReader(devnet, place.socketPath, signal)
       return readData(devnet, reader, byzantine)
     },
   }
 
-  // A pod without a key is reported, and the simulator still starts.
+  // A pod without a key is reported, and has no wallet to fund. The simulator still starts.
   const bootLines = await runner.boot().catch((error: unknown) => {
     if (!(error instanceof UsageError)) throw error
     return [error.message]
   })
   const fundingLines = await fundIfNew(devnet, runner).catch(() => [])
-  await setPace(devnet, 'rest')
+  await setBlockTime(devnet, 'idle')
 
   return {
     describePod: runner.describePod,
@@ -78,11 +78,11 @@ export async function createSimulator(
     endpointOf: runner.endpointOf,
     runningPod: runner.runningPod,
     socketPath: place.socketPath,
-    started: [...bootLines, ...fundingLines],
+    startLines: [...bootLines, ...fundingLines],
   }
 }
 
-const setPace = ({ chain }: Devnet, time: keyof typeof BLOCK_TIMES) =>
+const setBlockTime = ({ chain }: Devnet, time: keyof typeof BLOCK_TIMES) =>
   callAnvil(chain.url, [['evm_setIntervalMining', [BLOCK_TIMES[time]]]])
 
 async function upgradeOwnApp(
@@ -93,7 +93,7 @@ async function upgradeOwnApp(
 ): Promise<string[]> {
   const before = runner.app()
 
-  await setPace(devnet, 'upgrade')
+  await setBlockTime(devnet, 'busy')
   const input = {
     contracts: devnet.contracts,
     masterPublicKey: devnet.genesis.masterPublicKey,
@@ -101,7 +101,7 @@ async function upgradeOwnApp(
     agentUrl: devnet.machine.agent.url,
     signal,
   }
-  const { flags, ...published } = await release(input).finally(() => setPace(devnet, 'rest'))
+  const { flags, ...published } = await release(input).finally(() => setBlockTime(devnet, 'idle'))
   runner.setApp(published)
   await devnet.save()
 
@@ -138,31 +138,31 @@ async function applyFolder(
   return [...bootLines, ...(await fundIfNew(devnet, runner))]
 }
 
-/** @param given - An operator's number. If empty, the last that runs or the first that is stopped. */
+/** @param argument - An operator's number. If empty, the last that runs or the first that is stopped. */
 function chooseOperator(
   { operators }: Devnet,
-  given: string,
+  argument: string,
   state: 'running' | 'stopped',
 ): Operator {
   const isRunning = state === 'running'
   const fitting = operators.filter((operator) => operator.program().isRunning() === isRunning)
   const operator =
-    given === ''
+    argument === ''
       ? fitting.at(isRunning ? -1 : 0)
-      : fitting.find(({ index }) => index + 1 === Number(given))
+      : fitting.find(({ index }) => index + 1 === Number(argument))
   if (operator === undefined)
-    throw new UsageError(`no operator ${given} ${isRunning ? 'runs' : 'is stopped'}`)
+    throw new UsageError(`no operator ${argument} ${isRunning ? 'runs' : 'is stopped'}`)
   return operator
 }
 
-async function killOperator(devnet: Devnet, given: string): Promise<string[]> {
+async function killOperator(devnet: Devnet, argument: string): Promise<string[]> {
   const { operators, genesis } = devnet
-  const operator = chooseOperator(devnet, given, 'running')
+  const operator = chooseOperator(devnet, argument, 'running')
   const set = await fetchReport(operator.url).catch(() => undefined)
   await operator.crash()
 
   const left = operators.filter((other) => other.program().isRunning()).length
-  // The simulator cannot tell whether an operator of the user's runs.
+  // The user has changed the set, and the simulator cannot tell whether the user's operators run.
   if (set?.participants && set.participants !== operators.length)
     return [
       `Operator ${operator.index + 1} is gone: ${left} of the simulator’s operators run. The set has ${set.participants} members, threshold ${set.threshold}.`,
@@ -179,10 +179,10 @@ async function killOperator(devnet: Devnet, given: string): Promise<string[]> {
 
 async function restartOperator(
   devnet: Devnet,
-  given: string,
+  argument: string,
   hasTenant: boolean,
 ): Promise<string[]> {
-  const operator = chooseOperator(devnet, given, 'stopped')
+  const operator = chooseOperator(devnet, argument, 'stopped')
   await operator.restart(hasTenant)
   await waitForGenesis([operator])
   return [`Operator ${operator.index + 1} serves again.`]
@@ -193,8 +193,8 @@ async function firstAddressOf(runner: PodRunner): Promise<string> {
   return evm[0]?.address ?? ''
 }
 
-async function fund({ chain }: Devnet, runner: PodRunner, given: string): Promise<string[]> {
-  const address = given === '' ? await firstAddressOf(runner) : given
+async function fund({ chain }: Devnet, runner: PodRunner, argument: string): Promise<string[]> {
+  const address = argument === '' ? await firstAddressOf(runner) : argument
   if (!/^0x[0-9a-fA-F]{40}$/.test(address))
     throw new UsageError('expected an address, 0x and 40 hex digits')
   await callAnvil(chain.url, [['anvil_setBalance', [address, WALLET_BALANCE]]])
@@ -226,9 +226,10 @@ async function openReader(
       `start operator ${stopped.index + 1} again first: the DKG for the tenant’s key needs all operators`,
     )
 
-  await Promise.all(operators.map((operator) => operator.restart(true)))
-  await setPace(devnet, 'upgrade')
-  const platform = await openPlatform(devnet, signal).finally(() => setPace(devnet, 'rest'))
+  const hasTenant = true
+  await Promise.all(operators.map((operator) => operator.restart(hasTenant)))
+  await setBlockTime(devnet, 'busy')
+  const platform = await openPlatform(devnet, signal).finally(() => setBlockTime(devnet, 'idle'))
 
   const opened = await startReader(platform, socketPath)
   signal.addEventListener('abort', opened.stop)
