@@ -160,6 +160,7 @@ function refusalOf(root: Reader): Attempt {
   return { obstacles, reading: readingOf(root) }
 }
 
+/** A refusal is recorded in `root`, and the conversion goes on, so that one run names all obstacles. */
 function convert(root: Reader): Draft | undefined {
   const { project } = root
   const file = parseYaml(project.text)
@@ -168,6 +169,7 @@ function convert(root: Reader): Draft | undefined {
 
   loadPrivateFiles(root, top)
   const services = listServices(root, root.entries(top.services))
+  // `include` has been refused already, and may hold the services.
   if (services.length === 0 && !top.include)
     root.refuse(top.services ?? file, 'No service would run.')
   const name = project.nameOf(root.findings.projectName)
@@ -180,6 +182,7 @@ function convert(root: Reader): Draft | undefined {
   const hostname = convertHostname(root, services, storage)
   const { containers, settings } = convertContainers(images, ports, storage)
 
+  // These steps need the mounted files and the secrets of all services.
   checkPrograms(containers, images)
   sealCopies(root)
   checkStraySecrets(root)
@@ -238,7 +241,8 @@ function convertImages(project: Project, services: readonly Service[]): Images {
     services.map((service) => {
       const { reader, node, fields, container } = service
       const image = convertImage(reader, node, fields, container)
-      const config = project.image(image.name, fields.user !== undefined)
+      const withUsers = fields.user !== undefined
+      const config = project.image(image.name, withUsers)
       return [service, { ...image, config }]
     }),
   )
@@ -301,9 +305,10 @@ function convertService(
   const lifecycle = role === 'init' ? undefined : convertHooks(context, fields)
 
   const workingDir = (fields.working_dir && reader.forManifest(fields.working_dir)) || undefined
-  if (fields.working_dir && workingDir?.startsWith('/') === false)
+  if (fields.working_dir && workingDir && !workingDir.startsWith('/'))
     reader.refuse(fields.working_dir, 'working_dir must begin with /.')
 
+  // A port that is published twice is one port of the container.
   const own = published.filter((port) => port.service === service)
   const ports = new Map(
     own.map(({ target, protocol }) => [

@@ -7,8 +7,9 @@ import { rateAssignment } from '../secrets/env-file.ts'
 import { interpolate, MAX_INTERPOLATED } from './interpolation.ts'
 import { SyntaxFault } from './yaml.ts'
 
+const MAX_TOTAL_CHARACTERS = 2 * MAX_INTERPOLATED
 const NAME = /^[\p{L}\p{N}_.[\]-]+$/u
-const MAYBE_KEY =
+const LOOKS_LIKE_BASE64 =
   'This line looks like base64, and would become a public name. Write each value on one line after NAME=, and an empty value as NAME="".'
 const ESCAPES: Readonly<Record<string, string>> = {
   a: '\x07',
@@ -30,7 +31,7 @@ export type DotenvOptions = {
   earlier?: Pick<ReadonlyMap<string, string>, 'get'>
   /** `format: raw`, which knows no quotes and no variables. */
   isRaw?: boolean
-  /** Given if the names become public. Then a key as a name is refused, and a doubtful line reported. */
+  /** Given if the names become public. Then a name that looks like base64 is refused, and a doubtful line reported. */
   onDoubtfulName?: (line: number) => void
   /** A `$NAME` in this line becomes empty. The name may be the end of a password. */
   onUnset?: (line: number) => void
@@ -44,37 +45,42 @@ export function parseDotenv(text: string, options: DotenvOptions): Map<string, s
   const { outer, isRaw = false, onDoubtfulName } = options
   const values = new Map<string, string>()
   const lines = text.split('\n')
-  let room = 2 * MAX_INTERPOLATED
+  let charactersLeft = MAX_TOTAL_CHARACTERS
 
   for (let index = 0; index < lines.length; index++) {
     const line = (lines[index] ?? '').trimStart().replace(/^export\s+/, '')
     if (line === '' || line.startsWith('#')) continue
 
     const { name, separator, afterSeparator } = splitStatement(line, isRaw)
-    const written = afterSeparator.trimStart()
+    const valueText = afterSeparator.trimStart()
     if (!NAME.test(name)) fail(index, 'Expected NAME=value.')
+
+    // The last line of a pasted private key, such as `dGhpcw==`, also reads as NAME=value.
     if (onDoubtfulName && separator === '=') {
-      const rating = rateAssignment(name.replaceAll('.', '_'), written.trimEnd(), lines, index)
-      if (rating === 'unknown') fail(index, MAYBE_KEY)
+      const rating = rateAssignment(name.replaceAll('.', '_'), valueText.trimEnd(), lines, index)
+      const looksLikeBase64 = rating === 'unknown'
+      if (looksLikeBase64) fail(index, LOOKS_LIKE_BASE64)
       if (rating === 'unsure') onDoubtfulName(index + 1)
     }
 
     const expand = (part: string): string => expandVariables(part, index, values, options)
-    const isQuoted = /^["']/.test(written)
+    const isQuoted = /^["']/.test(valueText)
     let value: string | undefined
+    // A name alone passes on the outer variable of that name.
     if (separator === undefined) value = outer?.(name)
     else if (isRaw) value = afterSeparator
-    else if (!isQuoted) value = expand(withoutComment(written))
+    else if (!isQuoted) value = expand(withoutComment(valueText))
     else {
-      const quoted = readQuoted(written, lines, index) ?? fail(index, 'The quote is not closed.')
-      value = written.startsWith('"') ? expand(replaceEscapes(quoted.value)) : quoted.value
+      const quoted = readQuoted(valueText, lines, index) ?? fail(index, 'The quote is not closed.')
+      value = valueText.startsWith('"') ? expand(replaceEscapes(quoted.value)) : quoted.value
       // What follows the closing quote is the next statement, so the loop visits that line again.
-      lines[quoted.last] = quoted.rest
-      index = quoted.last - 1
+      lines[quoted.lastLine] = quoted.rest
+      index = quoted.lastLine - 1
     }
 
-    room -= value?.length ?? 0
-    if (room < 0) fail(index, `The values grow beyond ${2 * MAX_INTERPOLATED} characters.`)
+    charactersLeft -= value?.length ?? 0
+    if (charactersLeft < 0)
+      fail(index, `The values grow beyond ${MAX_TOTAL_CHARACTERS} characters.`)
     if (value !== undefined) values.set(name, value)
   }
   return values
@@ -94,7 +100,7 @@ function splitStatement(line: string, isRaw: boolean): Statement {
   }
 }
 
-const withoutComment = (written: string): string => (written.split(' #')[0] ?? '').trimEnd()
+const withoutComment = (valueText: string): string => (valueText.split(' #')[0] ?? '').trimEnd()
 
 /** @param values - Of the lines above. */
 function expandVariables(
@@ -113,25 +119,34 @@ function expandVariables(
   })
 }
 
+/**
+ * Reads up to the closing quote, which may be in a later line. `rest` follows that quote.
+ * @param start - The first line, from its opening quote on.
+ */
 function readQuoted(
   start: string,
   lines: readonly string[],
-  first: number,
-): { value: string; last: number; rest: string } | undefined {
+  firstLine: number,
+): { value: string; lastLine: number; rest: string } | undefined {
   const [quote] = start
   let value = ''
-  for (let last = first; last < lines.length; last++) {
-    const line = last === first ? start.slice(1) : (lines[last] ?? '')
+  for (let index = firstLine; index < lines.length; index++) {
+    const line = index === firstLine ? start.slice(1) : (lines[index] ?? '')
     for (let at = 0; at < line.length; at++) {
-      if (line[at] === quote) return { value, last, rest: line.slice(at + 1) }
-      if (line[at] !== '\\') value += line[at]
-      else value += line[++at] === quote ? quote : line.slice(at - 1, at + 1)
+      if (line[at] === quote) return { value, lastLine: index, rest: line.slice(at + 1) }
+      if (line[at] === '\\') {
+        // Only an escaped quote loses its backslash here.
+        at++
+        const escaped = line.charAt(at)
+        value += escaped === quote ? quote : `\\${escaped}`
+      } else value += line[at]
     }
     value += '\n'
   }
   return undefined
 }
 
+/** Such as `\n` or the octal `\0101`. `\$` becomes `$$`, which the expansion reads as a plain `$`. */
 const replaceEscapes = (text: string): string =>
   text.replace(/\\(?:0([01][0-7]{2})|([abfnrtv$"\\]))/g, (_, octal?: string, letter = '') =>
     octal === undefined ? (ESCAPES[letter] ?? '') : String.fromCharCode(Number.parseInt(octal, 8)),

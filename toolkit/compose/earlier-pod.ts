@@ -13,7 +13,7 @@ export type EarlierPod = {
   ownHostname: string | undefined
   ownMounts: readonly EarlierMount[]
   /** The containers whose image the last conversion could read. Without a lock file, all. */
-  settled: readonly string[]
+  containersWithKnownImage: readonly string[]
 }
 
 export function readEarlierPod(
@@ -33,7 +33,7 @@ export function readEarlierPod(
     ownHostname: written === hostname ? undefined : written,
     ownMounts,
     imageVolumes: lock?.imageVolumes ?? [],
-    settled: [...listOf(pod?.containers), ...listOf(pod?.initContainers)]
+    containersWithKnownImage: [...listOf(pod?.containers), ...listOf(pod?.initContainers)]
       .filter(({ image }) => lock?.images.includes(String(image)) ?? true)
       .map(({ name }) => String(name)),
   }

@@ -13,8 +13,9 @@ type App = Pick<Earlier, 'mayPublish'> & {
   lock: Lock | undefined
   /** The absolute path at which the lock file's sources begin. */
   folder: string
-  /** The text of pod.yaml, and without a lock file the secrets that it names. */
+  /** The text of pod.yaml. */
   manifest: string
+  /** The secrets that pod.yaml names. Read only if there is no lock file. */
   used: ReadonlySet<string>
   /** By name, the values that are sealed. */
   sealed: ReadonlyMap<string, string>
@@ -49,7 +50,7 @@ export function earlierOf(app: App): Earlier {
     locked: lock.secrets,
     sealed,
 
-    // Files keep their answers. A sealed file is recognized by its id or by its path.
+    // Files stay sealed or public. A sealed file is recognized by its id or by its path.
     sealedFiles: [...lock.sealedFiles, ...sealedByUser],
     sealedPaths: lock.sealedFiles.flatMap((id) => pathOf(id) ?? []),
     publicFiles: listPublicFiles(lock, folder, sealed),
@@ -72,12 +73,13 @@ function adoptManifest({ manifest, used, sealed }: App): Earlier {
     sealedFiles: listSealedFiles(mounts),
     mounts,
     pod: readEarlierPod(undefined, manifest, mounts),
-    dataFolderOf: (_, usual) => mounts.find(({ subPath }) => subPath === usual)?.subPath,
+    dataFolderOf: (_, defaultFolder) =>
+      mounts.some(({ subPath }) => subPath === defaultFolder) ? defaultFolder : undefined,
     mayPublish: false,
   }
 }
 
-/** Which local paths were pinned, and which were folders of the volume. */
+/** Which local paths were pinned (their files are in the manifest), and which were folders of the volume. */
 function locateData(
   lock: Lock,
   mounts: readonly EarlierMount[],
@@ -87,6 +89,7 @@ function locateData(
   const pinnedSources = lock.sources.filter(({ kind }) => kind === 'public' || kind === 'folder')
   const pinned = new Map(pinnedSources.map(({ id }) => [id, pathOf(id)]))
 
+  // The lock file lists every folder that has ever been data, even if it has been pinned since.
   const isStillData = ({ id, name }: DataFolder): boolean =>
     !pinned.has(id) || mounts.some(({ subPath }) => subPath === name)
   return {
@@ -97,6 +100,7 @@ function locateData(
   }
 }
 
+/** If `./data` is `@local/data` in the volume, then `./data/logs` is `@local/data/logs`. */
 function findVolumeFolder(
   folders: readonly DataFolder[],
   id: string,
@@ -119,6 +123,7 @@ function listPublicFiles(
   sealed: App['sealed'],
 ): NonNullable<Earlier['publicFiles']> {
   // After `secrets set`, a path's variable may name another file than the one that is public.
+  // Such a variable (`isSetByName`) is left out, so the path counts as unknown.
   const secrets = lock.secrets.filter(({ isSetByName }) => !isSetByName)
   const variables = sealedDotenv({ ...lock, secrets }, sealed)
   const mounted = lock.sources

@@ -62,22 +62,24 @@ export function readDefinedFile(
     content,
     environment,
     external,
-    name: _,
+    name: _nameInDocker,
     labels,
-    ...drivers
+    ...driverSettings
   } = reader.fields(definition, DEFINITION_KEYS)
   const title = `${kind} ${show(definition.key)}`
   const name = definition.key.toUpperCase()
   const defined = { kind, definition, title, name, target, mode }
 
   if (labels) reader.differ('ignored', `${kind}s.${show(definition.key)}.labels`)
-  for (const driver of Object.values(drivers)) reader.refuse(driver, `A pod has no ${driver.key}.`)
+  for (const driver of Object.values(driverSettings))
+    reader.refuse(driver, `A pod has no ${driver.key}.`)
 
   if (content && kind === 'config')
     return mountText(reader, defined, content, reader.template(content))
   if (environment) return mountVariable(reader, defined, environment)
   if (file) return mountFile(reader, defined, file)
 
+  // Compose takes both `external: true` and `external: { name: … }`.
   const isExternalSecret = kind === 'secret' && (external?.entries || reader.flag(external))
   if (isExternalSecret)
     return mountUnsetSecret(reader, defined, { argument: 'FILE', origin: title })
@@ -87,7 +89,10 @@ export function readDefinedFile(
   )
 }
 
-/** Records the mount, checks its placeholders, and returns the file for the manifest. */
+/**
+ * Records the mount, checks its placeholders, and returns the file for the manifest.
+ * @param template - The file's text, with a marker (`MARK`) in the place of each secret.
+ */
 function mountText(
   reader: Reader,
   { title, name, target, mode }: Defined,
@@ -101,14 +106,14 @@ function mountText(
 
   // A text with both a value of .env and a literal `${sealed.` is sealed as a whole. The guard
   // fills no placeholder in a sealed file, so such a text must pass the checks of a sealed file.
-  if (hasSecret && checkInterpolated(reader, node, `The ${title}`, filled))
-    checkSealedFile(reader, mounted)
-  return {
-    path: '',
-    mode,
-    text: recordFile(reader, template, { node, name: target, wholeName: name }),
-    isLiteral: !hasSecret && checkPublicFile(reader, mounted),
+  if (hasSecret) {
+    const hasPassed = checkInterpolated(reader, node, `The ${title}`, filled)
+    if (hasPassed) checkSealedFile(reader, mounted)
   }
+
+  const text = formatAndRecord(reader, template, { node, name: target, wholeName: name })
+  const isLiteral = !hasSecret && checkPublicFile(reader, mounted)
+  return { path: '', mode, text, isLiteral }
 }
 
 /** The project lacks the value, so the user is told to run `secrets set` with `argument`. */
@@ -135,10 +140,10 @@ function mountVariable(reader: Reader, defined: Defined, environment: Node): Fil
 function mountFile(reader: Reader, defined: Defined, file: Node): File | undefined {
   const { kind, name, target, mode } = defined
   const written = show(file.text)
-  const given = reader.forDecision(file)
+  const expandedPath = reader.forDecision(file)
   const { path, id } = reader.locate(reader.template(file))
 
-  if (kind === 'config' && (given.startsWith('~') || !isInProject(reader, path)))
+  if (kind === 'config' && (expandedPath.startsWith('~') || !isInProject(reader, path)))
     return reader.refuse(
       file,
       `${written} is a path of the host, and a config is public. Copy the file into the project.`,
@@ -158,10 +163,14 @@ function mountFile(reader: Reader, defined: Defined, file: Node): File | undefin
     target,
     secretName: kind === 'secret' ? name : undefined,
   })
+  // A script stays executable, whichever mode the service asks for.
   return found && { ...found, mode: mode | (found.mode & 0o111) }
 }
 
-/** Reads a file of the project, and seals or pins it. @returns `undefined` after a refusal. */
+/**
+ * Reads a file of the project, and seals it (as a secret) or pins it (as public text in the manifest).
+ * @returns `undefined` after a refusal.
+ */
 export function readLocalFile(reader: Reader, node: Node, local: LocalFile): File | undefined {
   const { path, written, target, secretName } = local
   const entry = reader.project.entry(path)
@@ -171,6 +180,7 @@ export function readLocalFile(reader: Reader, node: Node, local: LocalFile): Fil
   if (entry.kind !== 'file') return reader.refuse(node, `The file ${written} does not exist.`)
 
   const text = parseUtf8(entry.bytes)
+  // `MARK` is the NUL character, which would be taken for a secret's marker.
   if (text === undefined || text.includes(MARK))
     return reader.refuse(
       node,
@@ -192,18 +202,19 @@ function sealLocalFile(
   bytes: number,
 ): File | undefined {
   const { node, written, text } = mounted
-  const otherwise = reader.project.answerOf(local.path) === 'sealed' ? OR_PUBLIC : ''
+  // Making the file public is suggested only if this command's answer was to seal it.
+  const secondRemedy = reader.project.answerOf(local.path) === 'sealed' ? OR_PUBLIC : ''
   if (bytes > MAX_SECRETS_BYTES)
     return reader.refuse(
       node,
-      `${written} may hold a secret, and is too large to seal: all secrets together have at most ${MAX_SECRETS_BYTES} bytes. Mount the secret as a small file of its own.${otherwise}`,
+      `${written} may hold a secret, and is too large to seal: all secrets together have at most ${MAX_SECRETS_BYTES} bytes. Mount the secret as a small file of its own.${secondRemedy}`,
     )
   if (holdsControllingCredential(reader, text))
     return reader.refuse(
       node,
       `${written} holds a credential that controls the app’s releases or secrets. Remove that line.`,
     )
-  checkSealedFile(reader, mounted, otherwise)
+  checkSealedFile(reader, mounted, secondRemedy)
 
   reader.record(local, { kind: 'private' })
   const place = placeOf(local, node)
@@ -216,7 +227,7 @@ function sealLocalFile(
   return {
     path: '',
     mode: modeOf(text),
-    text: recordFile(reader, reader.secrets.mark(secret), place),
+    text: formatAndRecord(reader, reader.secrets.mark(secret), place),
   }
 }
 
@@ -225,6 +236,7 @@ function holdsControllingCredential({ project }: Reader, text: string): boolean 
   return lines.some(([, name = '', value = '']) => project.controlsApp(name, value))
 }
 
+/** @param answer - `unasked`: public, because `init` had no terminal. `undefined`: no answer yet. */
 function pinLocalFile(
   reader: Reader,
   local: LocalFile,
@@ -248,35 +260,40 @@ function pinLocalFile(
       hasPlaceholder: hasPlaceholder(reader, mounted),
     })
 
-  let origin: PublicOrigin = 'unasked'
-  if (answer !== 'unasked') origin = isNewSource(reader, local) ? 'new' : 'known'
+  let novelty: Novelty = 'known'
+  if (answer === 'unasked') novelty = 'unasked'
+  else if (isNewSource(reader, local)) novelty = 'new'
   return {
     path: '',
     mode: modeOf(text),
-    text: recordFile(reader, text, placeOf(local, node), origin),
+    text: formatAndRecord(reader, text, placeOf(local, node), novelty),
     isLiteral,
   }
 }
 
 const modeOf = (text: string): number => (text.startsWith('#!') ? 0o755 : 0o644)
 
+/** `wholeName` names the secret if the file is sealed, such as `PGPASS_FILE` for `/root/.pgpass`. */
 function placeOf({ secretName, target, written }: LocalFile, node: Node): Omit<Target, 'kind'> {
   const name = secretName ?? `${posix.basename(target).replace(/^\./, '').toUpperCase()}_FILE`
   return { node, name: target, wholeName: name, source: written }
 }
 
-type PublicOrigin = 'known' | 'new' | 'unasked'
+/**
+ * `new`: the last conversion did not pin this local file. `known`: at most the mount is new.
+ * `unasked`: the file became public without a question, and has its own warning.
+ */
+type Novelty = 'known' | 'new' | 'unasked'
 
 /**
  * Records whether the file is sealed or newly public, which the command then tells the user.
- * @param origin - `unasked`: the file became public without a question, and has its own warning.
  * @returns The file's text in the manifest.
  */
-function recordFile(
+function formatAndRecord(
   reader: Reader,
   template: string,
   place: Omit<Target, 'kind'>,
-  origin: PublicOrigin = 'known',
+  novelty: Novelty = 'known',
 ): string {
   const text = formatValue(reader, template, { kind: 'file', ...place })
   const id = mountId(reader.service, place.name)
@@ -284,10 +301,11 @@ function recordFile(
   const wasPinned = reader.project.earlier?.mounts.some(({ files }) =>
     files.some((file) => file.id === id && !file.isSealed),
   )
+  const isNewlyPublic = novelty === 'new' || (novelty === 'known' && !wasPinned)
   if (isSealed(text)) {
     reader.findings.sealedFiles.add(id)
     reader.differ('sealed-file', shown)
-  } else if (origin === 'new' || (origin === 'known' && !wasPinned)) reader.differ('pinned', shown)
+  } else if (isNewlyPublic) reader.differ('pinned', shown)
   return text
 }
 

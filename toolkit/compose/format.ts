@@ -55,10 +55,10 @@ function formatEntry(
   { indent }: Place,
   pending: PendingComments,
 ): string[] {
-  const head = `${indent}${scalar(key)}:`
-  const line = `${head} ${inline(value)}`
+  const head = `${indent}${formatScalar(key)}:`
+  const line = `${head} ${formatInline(value)}`
   const deeper = `${indent}  `
-  if (!isCollection(value)) return literal(head, value, deeper) ?? [line]
+  if (!isCollection(value)) return formatLiteralBlock(head, value, deeper) ?? [line]
 
   const beginsWithComment = pending.has(Object.keys(value)[0] ?? '')
   const needsBlock = ALWAYS_BLOCK.test(key) || beginsWithComment || line.length > WIDTH
@@ -71,9 +71,9 @@ function formatEntry(
 /** `- item` */
 function formatItem(item: unknown, { indent, parent }: Place, pending: PendingComments): string[] {
   const head = `${indent}-`
-  const line = `${head} ${inline(item)}`
+  const line = `${head} ${formatInline(item)}`
   const deeper = `${indent}  `
-  if (!isCollection(item)) return literal(head, item, deeper) ?? [line]
+  if (!isCollection(item)) return formatLiteralBlock(head, item, deeper) ?? [line]
 
   const fits = line.length <= WIDTH || INLINE_ITEMS.test(parent)
   if (fits && !BLOCK_ITEMS.test(parent)) return [line]
@@ -89,31 +89,35 @@ const isCollection = (value: unknown): value is object =>
 const membersOf = (value: object): [string, unknown][] =>
   Object.entries(value).filter(([, member]) => member !== undefined)
 
-function inline(value: unknown): string {
-  if (typeof value === 'string') return scalar(value)
-  if (Array.isArray(value)) return `[${value.map(inline).join(', ')}]`
+function formatInline(value: unknown): string {
+  if (typeof value === 'string') return formatScalar(value)
+  if (Array.isArray(value)) return `[${value.map(formatInline).join(', ')}]`
   if (!isCollection(value)) return String(value)
 
   const entries = membersOf(value).map(([key, member]) => {
     // People read a file's mode in octal.
-    const text = key === 'mode' ? `0${Number(member).toString(8)}` : inline(member)
-    return `${scalar(key)}: ${text}`
+    const text = key === 'mode' ? `0${Number(member).toString(8)}` : formatInline(member)
+    return `${formatScalar(key)}: ${text}`
   })
   return `{ ${entries.join(', ')} }`
 }
 
-function scalar(text: string): string {
+function formatScalar(text: string): string {
+  // Without quotes, YAML would read a word such as `true` or `null` as another type.
   if (PLAIN.test(text) && resolvePlain(text) === text) return text
   const asEscape = (character: string): string =>
     `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`
   return JSON.stringify(text).replace(NEEDS_ESCAPE, asEscape)
 }
 
-/** Several lines, if every parser and editor keeps their white space. */
-function literal(head: string, value: unknown, indent: string): string[] | undefined {
+/** A text of several lines as a `|` block. @returns `undefined` for a value that does not suit one. */
+function formatLiteralBlock(head: string, value: unknown, indent: string): string[] | undefined {
   if (typeof value !== 'string' || !value.includes('\n') || value.search(NEEDS_ESCAPE) >= 0)
     return undefined
-  if (/^\s|\n\n$|[ \t]\n|[ \t]$/.test(value)) return undefined
+  // Not every parser and editor keeps white space at the start, at the end, or before a line break.
+  const hasFragileSpace = /^\s|\n\n$|[ \t]\n|[ \t]$/.test(value)
+  if (hasFragileSpace) return undefined
+
   const lines = value.replace(/\n$/, '').split('\n')
   return [
     `${head} ${value.endsWith('\n') ? '|' : '|-'}`,

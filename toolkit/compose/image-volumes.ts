@@ -21,39 +21,42 @@ type Layout = {
 const TRANSIENT = /^\/(?:tmp$|var\/tmp$|(?:run|var\/run|dev|sys|proc)(?:\/|$)|$)/
 
 /**
- * Adds to `layout` the VOLUMEs that the pod keeps, and reports the others.
- * @returns The kept ones, as `CONTAINER:PATH`.
+ * Gives each VOLUME a folder of the persistent volume, by adding a mount to `layout`. Warns of each
+ * VOLUME that gets none.
+ * @param images - Each service after its dependencies, whose mounts it may inherit.
+ * @returns The mounted VOLUMEs, as `CONTAINER:PATH`, for the lock file.
  */
 export function addImageVolumes(images: ReadonlyMap<Service, ReadImage>, layout: Layout): string[] {
-  const added = new Map<string, VolumeMount[]>()
-  const kept: string[] = []
+  const addedByService = new Map<string, VolumeMount[]>()
+  const mountedIds: string[] = []
 
   for (const [service, { config }] of images) {
     const { name, container } = service
     const mounts = layout.mounts.get(name) ?? []
-    const add = (mount: VolumeMount): void => {
+    const addMount = (mount: VolumeMount): void => {
       mounts.push(mount)
+      layout.mounts.set(name, mounts)
       layout.folders.set(mount, mount.source.folder)
-      added.set(name, [...(added.get(name) ?? []), mount])
+      addedByService.set(name, [...(addedByService.get(name) ?? []), mount])
     }
 
     // `volumes_from` also shares what was added for the other service's image.
-    for (const mount of listInherited(service, added))
-      if (!isCovered(mount.target, mounts, layout)) add(mount)
+    for (const mount of listInherited(service, addedByService))
+      if (!isCovered(mount.target, mounts, layout)) addMount(mount)
 
-    const volumes = listVolumes(service, config)
-    for (const path of volumes) {
+    const volumePaths = listVolumePaths(service, config)
+    for (const path of volumePaths) {
       if (isCovered(path, mounts, layout)) continue
 
       const mount = toMount(service, path)
-      const fits = canMount(path, volumes, mounts) && hasRoom(service, images, layout)
-      if (wasKept(service, mount) || (fits && isFirstSeen(service, path))) {
-        add(mount)
-        kept.push(`${container}:${path}`)
-      } else reportUnkept(service, path, fits)
+      const fits = canMount(path, volumePaths, mounts) && hasRoom(service, images, layout)
+      if (wasInLastConversion(service, mount) || (fits && mayGetNewFolder(service, path))) {
+        addMount(mount)
+        mountedIds.push(`${container}:${path}`)
+      } else reportUnmounted(service, path, fits)
     }
   }
-  return kept.sort()
+  return mountedIds.sort()
 }
 
 /** The service mounts something at the path already, or a folder of the volume above it. */
@@ -62,9 +65,9 @@ const isCovered = (path: string, mounts: readonly Mount[], { folders }: Layout):
     (mount) => mount.target === path || (folders.get(mount) && isBelow(path, mount.target)),
   )
 
-function reportUnkept(service: Service, path: string, fits: boolean): void {
+function reportUnmounted(service: Service, path: string, fits: boolean): void {
   const { reader, role } = service
-  if (role === 'init' || listOwnPaths(service).includes(path)) return
+  if (role === 'init' || listPathsMountedByUser(service).includes(path)) return
   reader.differ(fits ? 'image-volume' : 'image-volume-unfit', `${reader.service}:${show(path)}`)
 }
 
@@ -78,11 +81,12 @@ const toMount = (service: Service, target: string): VolumeMount => ({
   source: { kind: 'volume', folder: anonymousFolder(service, target) },
 })
 
-/** A kept VOLUME stays with its service, also while the image is another one, or cannot be read. */
-function listVolumes(service: Service, config: ImageConfig | undefined): string[] {
-  const paths = [...listKeptPaths(service), ...(config?.volumes ?? [])].map((path) =>
+/** A VOLUME in the lock file stays with its service, also while the image is another one, or cannot be read. */
+function listVolumePaths(service: Service, config: ImageConfig | undefined): string[] {
+  const paths = [...listPathsInLock(service), ...(config?.volumes ?? [])].map((path) =>
     posix.resolve('/', path),
   )
+  // An image may list any number. One more than a pod can mount is enough to cause a warning.
   return [...new Set(paths)]
     .filter((path) => !TRANSIENT.test(path))
     .sort()
@@ -91,30 +95,34 @@ function listVolumes(service: Service, config: ImageConfig | undefined): string[
 
 function listInherited(
   { reader, fields }: Service,
-  added: ReadonlyMap<string, readonly VolumeMount[]>,
+  addedByService: ReadonlyMap<string, readonly VolumeMount[]>,
 ): VolumeMount[] {
   return reader.list(fields.volumes_from).flatMap((node) => {
     const [name = '', mode] = reader.forDecision(node).split(':')
-    return (added.get(name) ?? []).map((mount) => ({
+    return (addedByService.get(name) ?? []).map((mount) => ({
       ...mount,
       isReadOnly: mount.isReadOnly || mode === 'ro',
     }))
   })
 }
 
+/** Of these `CONTAINER:PATH` ids, the paths in the service's container. */
 const listPaths = ({ container }: Service, ids: readonly string[] = []): string[] =>
   ids.flatMap((id) => (id.startsWith(`${container}:`) ? id.slice(container.length + 1) : []))
 
-const listOwnPaths = (service: Service): string[] =>
+const listPathsMountedByUser = (service: Service): string[] =>
   listPaths(
     service,
     service.reader.project.earlier?.pod?.ownMounts.map(({ id }) => id),
   )
 
-const listKeptPaths = (service: Service): string[] =>
+const listPathsInLock = (service: Service): string[] =>
   listPaths(service, service.reader.project.earlier?.pod?.imageVolumes)
 
-function wasKept({ reader, container }: Service, { target, source }: VolumeMount): boolean {
+function wasInLastConversion(
+  { reader, container }: Service,
+  { target, source }: VolumeMount,
+): boolean {
   const { mounts = [] } = reader.project.earlier ?? {}
   return (
     reader.enforces('compose-data') &&
@@ -123,42 +131,52 @@ function wasKept({ reader, container }: Service, { target, source }: VolumeMount
 }
 
 /** An existing app gets a folder only for a new service or a newly pushed image, and never over another mount. */
-function isFirstSeen(service: Service, target: string): boolean {
+function mayGetNewFolder(service: Service, target: string): boolean {
   const { reader, container, role } = service
   const { isNew, earlier } = reader.project
   if (!reader.enforces('compose-data')) return false
   if (isNew) return true
   // A job that is added for one deployment could not be removed again without --remove-volume.
-  if (role === 'init' || earlier?.pod?.settled.includes(container) !== false) return false
-  return [
-    ...listPaths(
-      service,
-      earlier.mounts.map(({ id }) => id),
-    ),
-    ...listOwnPaths(service),
-  ].every((path) => !overlap(path, target))
+  if (role === 'init') return false
+  if (earlier?.pod === undefined) return false
+  if (earlier.pod.containersWithKnownImage.includes(container)) return false
+
+  const earlierIds = earlier.mounts.map(({ id }) => id)
+  const takenPaths = [...listPaths(service, earlierIds), ...listPathsMountedByUser(service)]
+  return takenPaths.every((path) => !overlap(path, target))
 }
 
 const overlap = (path: string, other: string): boolean =>
   path === other || isBelow(path, other) || isBelow(other, path)
 
 /** The guest mounts nothing inside the volume. A volume that the user has written keeps its own folder. */
-const canMount = (target: string, volumes: readonly string[], mounts: readonly Mount[]): boolean =>
-  !isUnmountable(target) &&
-  !/\p{Cc}/u.test(target) &&
-  ![...volumes, ...mounts.map((mount) => mount.target)].some((path) => isBelow(path, target)) &&
-  mounts.every((mount) => mount.source.kind === 'memory' || !isBelow(target, mount.target))
+function canMount(
+  target: string,
+  volumePaths: readonly string[],
+  mounts: readonly Mount[],
+): boolean {
+  const hasControlCharacter = /\p{Cc}/u.test(target)
+  if (isUnmountable(target) || hasControlCharacter) return false
 
-/** Your own hosts give the volume to one main container, which may be the HTTPS sidecar. */
+  const allPaths = [...volumePaths, ...mounts.map((mount) => mount.target)]
+  const hasMountInside = allPaths.some((path) => isBelow(path, target))
+  const outerMounts = mounts.filter((mount) => isBelow(target, mount.target))
+  return !hasMountInside && outerMounts.every(({ source }) => source.kind === 'memory')
+}
+
+/** Whether the persistent volume can take one more mount, in this service. */
 function hasRoom(
   service: Service,
   images: ReadonlyMap<Service, ReadImage>,
   { mounts, folders }: Layout,
 ): boolean {
   const { isOwnHosts, hasHttps } = service.reader.project
-  // The HTTPS sidecar needs a mount too.
-  if ([...folders.values()].filter(Boolean).length >= MAX_VOLUME_MOUNTS - 1) return false
+  const mountCount = [...folders.values()].filter(Boolean).length
+  // The last mount is reserved for the HTTPS sidecar.
+  if (mountCount >= MAX_VOLUME_MOUNTS - 1) return false
   if (!isOwnHosts) return true
+
+  // Self-hosted nodes give the volume to one main container, which may be the HTTPS sidecar.
   if (hasHttps || service.role !== 'main') return false
   const usesVolume = (other: Service): boolean =>
     (mounts.get(other.name) ?? []).some((mount) => folders.get(mount)) ||

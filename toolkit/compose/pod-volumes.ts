@@ -8,10 +8,12 @@ import { mountId } from './sealing.ts'
 import { toLabel, uniqueName } from './services.ts'
 
 export type VolumeMount = { name: string; mountPath: string; subPath?: string; readOnly?: true }
-type Namer = (wanted: string, id?: string) => string
+/** @param place - `CONTAINER:PATH` of a mount or a file. It gets the name that it had in the last conversion. */
+type Namer = (wanted: string, place?: string) => string
 
 /** Kubernetes takes 1 MiB, and base64 adds a third. */
 const MAX_FILE_BYTES = 768 * 1024
+const DEFAULT_MODE = 0o644
 
 /** Equal volumes and equal files are written once. */
 export class PodVolumes {
@@ -21,20 +23,20 @@ export class PodVolumes {
   hasClaim = false
 
   readonly #app: string
-  readonly #nameVolume: Namer
-  readonly #nameKey: Namer
-  readonly #namesByIdentity = new Map<string, string>()
+  readonly #chooseVolumeName: Namer
+  readonly #chooseConfigMapKey: Namer
+  readonly #volumeNamesByContent = new Map<string, string>()
   #fileBytes = 0
 
   constructor(app: string, earlier: readonly EarlierMount[]) {
     const withFiles = earlier.filter(({ files }) => files.length > 0)
     const earlierFiles = withFiles.flatMap(({ files }) => files)
     this.#app = app
-    this.#nameVolume = createNamer(new Map(withFiles.map(({ id, volume }) => [id, volume])))
-    this.#nameKey = createNamer(new Map(earlierFiles.map(({ id, key }) => [id, key])))
+    this.#chooseVolumeName = createNamer(new Map(withFiles.map(({ id, volume }) => [id, volume])))
+    this.#chooseConfigMapKey = createNamer(new Map(earlierFiles.map(({ id, key }) => [id, key])))
 
     // Reserves the name, also in a pod that has no claim yet.
-    this.#nameVolume(CLAIM_VOLUME)
+    this.#chooseVolumeName(CLAIM_VOLUME)
   }
 
   /** @returns The volume's name. */
@@ -62,14 +64,17 @@ export class PodVolumes {
     if (!/^[\w.-]+$/.test(basename))
       reader.refuse(node, `The last part of ${show(target)} may have only letters, digits and ._-`)
 
-    const id = mountId(reader.service, target)
+    const mountPlace = mountId(reader.service, target)
     const bytesBefore = this.#fileBytes
     const items = files.map((file) => {
       // Only the files of a mounted folder have a path.
       const path = file.path || basename
-      const key = this.#addFile(file, path, file.path ? `${id}/${file.path}` : id)
-      return file.mode === 0o644 ? { key, path } : { key, path, mode: file.mode }
+      const filePlace = file.path ? `${mountPlace}/${file.path}` : mountPlace
+      const key = this.#addFile(file, path, filePlace)
+      return file.mode === DEFAULT_MODE ? { key, path } : { key, path, mode: file.mode }
     })
+
+    // A mount that only repeats known files is not to blame for the size.
     const hasGrown = this.#fileBytes > bytesBefore
     if (hasGrown && this.#fileBytes > MAX_FILE_BYTES)
       reader.refuse(
@@ -78,32 +83,33 @@ export class PodVolumes {
       )
 
     const volume = { configMap: { name: `${this.#app}-files`, items } }
-    const name = this.#addVolume(JSON.stringify(items), basename, volume, id)
+    const name = this.#addVolume(JSON.stringify(items), basename, volume, mountPlace)
     const isSingleFile = files[0]?.path === ''
     return [{ name, mountPath: target, ...(isSingleFile && { subPath: basename }), readOnly: true }]
   }
 
-  /** @param identity - The same for equal volumes. @returns The volume's name. */
-  #addVolume(identity: string, wanted: string, volume: object, id?: string): string {
-    const known = this.#namesByIdentity.get(identity)
+  /** @param content - A text that is the same for equal volumes. @returns The volume's name. */
+  #addVolume(content: string, wanted: string, volume: object, place?: string): string {
+    const known = this.#volumeNamesByContent.get(content)
     if (known !== undefined) return known
 
-    const name = this.#nameVolume(toLabel(wanted), id)
+    const name = this.#chooseVolumeName(toLabel(wanted), place)
     this.volumes.push({ name, ...volume })
-    this.#namesByIdentity.set(identity, name)
+    this.#volumeNamesByContent.set(content, name)
     return name
   }
 
   /** @returns The file's key in the ConfigMap. */
-  #addFile(file: File, path: string, id: string): string {
+  #addFile(file: File, path: string, place: string): string {
     for (const [key, known] of this.files)
       if (known.text === file.text && known.isLiteral === file.isLiteral) return key
 
+    // A ConfigMap's key has only letters, digits and ._- and must not begin with two dots.
     const wanted = posix
       .basename(path)
       .replace(/[^\w.-]|^\.\./g, '_')
       .slice(0, 200)
-    const key = this.#nameKey(wanted, id)
+    const key = this.#chooseConfigMapKey(wanted, place)
     this.files.set(key, file)
     this.#fileBytes += Buffer.byteLength(file.text)
     return key
@@ -112,13 +118,16 @@ export class PodVolumes {
 
 /**
  * The user's own mounts in pod.yaml refer to these names, so no name passes to another mount.
- * @param earlier - Names by the id of a mount or a file.
+ * @param earlier - The names of the last conversion, by place.
  */
 function createNamer(earlier: ReadonlyMap<string, string>): Namer {
   const taken = new Set(earlier.values())
-  const free = new Set(earlier.values())
-  return (wanted, id = '') => {
-    const kept = earlier.get(id)
-    return kept !== undefined && free.delete(kept) ? kept : uniqueName(wanted, taken)
+  const reused = new Set<string>()
+  return (wanted, place = '') => {
+    const earlierName = earlier.get(place)
+    // Two places that shared a name may differ now. Only the first keeps the name.
+    if (earlierName === undefined || reused.has(earlierName)) return uniqueName(wanted, taken)
+    reused.add(earlierName)
+    return earlierName
   }
 }

@@ -14,6 +14,8 @@ import { loadDotenv } from './variables.ts'
 import { walkFolder } from './walk-folder.ts'
 import type { Node } from './yaml.ts'
 
+/** A secret's origin says where its value came from: `file db.key`, or `variable TOKEN of .env`. */
+const FILE_ORIGIN_PREFIX = fileOrigin('')
 /** A shorter value may be in a file by chance. */
 const MIN_COPIED_SECRET = 8
 /** Passwords of examples, which scripts and configurations also have as ordinary words. */
@@ -36,26 +38,29 @@ export function loadPrivateFiles(
   { project, findings }: Reader,
   { services, secrets, configs }: Fields<'services' | 'secrets' | 'configs'>,
 ): void {
-  // Services that do not run count too, but their faults do not. So this reader's findings are dropped.
-  const reader = new Reader(project)
-  reader.findings.projectName = findings.projectName
-  loadDotenv(reader)
+  // The files of services that do not run are private too, but a fault in such a service must not
+  // stop the conversion. So a scratch reader takes the refusals, and the results go to `findings`.
+  const scratch = new Reader(project)
+  // A path may use ${COMPOSE_PROJECT_NAME}, or a variable of .env.
+  scratch.findings.projectName = findings.projectName
+  loadDotenv(scratch)
 
-  addEnvFiles(reader, findings, services)
-  addSecretFiles(reader, findings, secrets)
+  addEnvFiles(scratch, findings, services)
+  addSecretFiles(scratch, findings, secrets)
 
   // `secrets` comes last, so that a file under both keys is sealed.
-  addListedFiles(reader, findings, 'configs', configs)
-  addListedFiles(reader, findings, 'secrets', secrets)
+  addListedFiles(scratch, findings, 'configs', configs)
+  addListedFiles(scratch, findings, 'secrets', secrets)
 
-  addStraySecrets(reader, findings, services, secrets)
-  addSealedValues(reader, findings)
+  addStraySecrets(scratch, findings, services, secrets)
+  addSealedValues(scratch, findings)
 }
 
 function addEnvFiles(reader: Reader, findings: Findings, services: Node | undefined): void {
   const envFiles = reader
     .entries(services)
     .flatMap((service) => reader.list(service.entries?.get('env_file')))
+    // An entry is `app.env` or `{ path: app.env }`.
     .flatMap((node) => projectPathOf(reader, node.entries ? node.entries.get('path') : node) ?? [])
 
   for (const path of new Set([reader.resolve('.env'), ...envFiles])) {
@@ -69,9 +74,10 @@ function addSecretFiles(reader: Reader, findings: Findings, secrets: Node | unde
   for (const { key, entries } of reader.entries(secrets)) {
     const path = projectPathOf(reader, entries?.get('file'))
     if (path === undefined) continue
-    addIfCredential(findings, key, addPrivateText(reader, findings, path).trim())
+    const text = addPrivateText(reader, findings, path)
+    addIfCredential(findings, key, text.trim())
 
-    // The path may be a folder, which is sealed as a whole.
+    // The path may be a folder, which is sealed as a whole. An app with an older `strict` skips its files here.
     if (!reader.enforces('file-answers')) continue
     for (const relative of walkFolder(reader, path).files) {
       const file = posix.join(path, relative)
@@ -115,17 +121,17 @@ function addStraySecrets(
   }
 }
 
-/** This checkout may have other private files than the one from which the secrets were sealed. */
+/** Values that are sealed already count too: they may come from another checkout's private files. */
 function addSealedValues({ project }: Reader, findings: Findings): void {
   const sealedOrigins = new Set(project.earlier?.sealedFiles.map(fileOrigin))
   for (const { name, origins } of project.earlier?.locked ?? []) {
     const value = project.earlier?.sealed.get(name) ?? ''
-    const isFile = origins.some((origin) => origin.startsWith(fileOrigin('')))
-    if (!isFile) addIfCredential(findings, name, value.trim())
-    else if (value.trim() !== '' && origins.some((origin) => sealedOrigins.has(origin))) {
-      findings.privateTexts.add(value)
-      addIfCredential(findings, name, value.trim())
-    }
+    const isFile = origins.some((origin) => origin.startsWith(FILE_ORIGIN_PREFIX))
+    const isSealedFile = value.trim() !== '' && origins.some((origin) => sealedOrigins.has(origin))
+    if (isFile && !isSealedFile) continue
+
+    if (isFile) findings.privateTexts.add(value)
+    addIfCredential(findings, name, value.trim())
   }
 }
 

@@ -34,35 +34,38 @@ export const escapeDollars = (text: string): string =>
 export const mountId = (service: string, path: string): string => `${toLabel(service)}:${path}`
 
 /**
- * @param given - A template: a text with a marker for each secret.
+ * @param template - A text with a marker for each secret.
  * @returns `sealed.NAME` if the whole value is sealed, or a public text with a placeholder for each secret.
  */
-export function formatValue(reader: Reader, given: string, target: Target): string {
+export function formatValue(reader: Reader, template: string, target: Target): string {
   const { secrets } = reader
   const { kind, node, name, source } = target
   const place = describePlace(reader, target)
 
-  const filled = secrets.forSealing(given)
-  checkResolver(reader, source ?? place, filled)
-  if (kind === 'variable') checkInterpolated(reader, node, place, filled)
+  // Reports what cannot work in a pod: Docker's DNS address, or a hand-written ${sealed.NAME}.
+  const plaintext = secrets.forSealing(template)
+  checkResolver(reader, source ?? place, plaintext)
+  if (kind === 'variable') checkInterpolated(reader, node, place, plaintext)
 
-  const used = secrets.listIn(given)
+  const used = secrets.listIn(template)
   const [first] = used
-  const isOnlySecret = used.length === 1 && secrets.render(given, () => '') === ''
-  for (const secret of used) checkSecret(reader, secret, target, isOnlySecret)
-  if (first !== undefined && isOnlySecret) return formatReference(reader, first, target)
+  const textAroundSecrets = secrets.render(template, () => '')
+  const isExactlyOneSecret = used.length === 1 && textAroundSecrets === ''
+  for (const secret of used) checkSecret(reader, secret, target, isExactlyOneSecret)
+  if (first !== undefined && isExactlyOneSecret) return formatReference(reader, first, target)
 
-  const template = dropEmptySecrets(reader, given, place)
+  const withoutEmpty = dropEmptySecrets(reader, template, place)
   // A file that has been sealed stays sealed: the text around its secrets may be private too.
   const wasSealed =
     kind === 'file' &&
     used.length > 0 &&
     reader.findings.sealedFiles.has(mountId(reader.service, name))
-  if (wasSealed) return sealWholeText(reader, template, target)
-  if (canFill(reader, template, kind)) return formatPublicText(reader, template, target)
+  if (wasSealed) return sealWholeText(reader, withoutEmpty, target)
+  if (canGuardFill(reader, withoutEmpty, kind))
+    return formatPublicText(reader, withoutEmpty, target)
 
   reader.differ('sealed-whole', place)
-  return sealWholeText(reader, template, target)
+  return sealWholeText(reader, withoutEmpty, target)
 }
 
 const describePlace = (reader: Reader, { kind, name }: Target): string =>
@@ -97,12 +100,13 @@ function formatReference(reader: Reader, secret: Secret, target: Target): string
   return `sealed.${reader.secrets.nameOf(secret)}`
 }
 
-/** The guard fills in no empty value. */
+/** The guard, which fills the placeholders inside the pod, fills in no empty value. */
 function dropEmptySecrets(reader: Reader, template: string, place: string): string {
   const { secrets } = reader
   return secrets.render(template, (secret) => {
     if (secret.value !== '') return secrets.mark(secret)
     reader.differ('empty-secret', `${show(secret.name)} in ${place}`)
+    // Yields '', and records for the lock file that the manifest depends on this variable.
     return secrets.forDecision(secrets.mark(secret))
   })
 }
@@ -124,7 +128,7 @@ function formatPublicText(reader: Reader, template: string, target: Target): str
   const text = secrets.render(
     template,
     (secret) => placeholderOf(secrets.nameOf(secret)),
-    kind === 'variable' ? escapeDollars : String,
+    kind === 'variable' ? escapeDollars : undefined,
   )
 
   const place = describePlace(reader, target)
@@ -140,25 +144,33 @@ function credentialKind(reader: Reader, { source }: Target): Difference {
   return reader.enforces('file-placeholders') ? 'file-credential' : 'literal-file-credential'
 }
 
-/** Each part is sealed too, so that a command without the Compose file can rebuild the text. */
+/**
+ * Lets a command without the Compose file rebuild the text.
+ * @returns In turn, the length of a plain text and the origin of a secret.
+ */
 function listParts({ secrets }: Reader, template: string): (string | number)[] {
   const used = secrets.listIn(template)
+  // Naming a secret causes it to be sealed on its own too.
   for (const secret of used) secrets.nameOf(secret)
+  // A marker begins and ends with MARK, so every second piece stands for a secret.
   return template
     .split(MARK)
     .map((text, at) => (at % 2 === 0 ? text.length : (used[(at - 1) / 2]?.origin ?? '')))
 }
 
 /** Whether the guard would fill in each secret, and nothing else. */
-function canFill({ secrets }: Reader, template: string, kind: Target['kind']): boolean {
+function canGuardFill({ secrets }: Reader, template: string, kind: Target['kind']): boolean {
   const used = secrets.listIn(template)
   if (used.length === 0) return true
   const text = secrets.render(template, () => placeholderOf('NAME'))
   const places = findPlaces(text, kind)
+  const placeholderStarts = text.split(PLACEHOLDER_START).length - 1
+  // A literal `${sealed.` is escaped in a variable, but not in a file.
+  const hasStrayPlaceholder = kind === 'file' && placeholderStarts !== used.length
   return (
     !isSealed(text) &&
     places.length === used.length &&
-    (kind === 'variable' || text.split(PLACEHOLDER_START).length === used.length + 1) &&
+    !hasStrayPlaceholder &&
     places.every((place, at) => fitsPlace(place, used[at]?.value ?? ''))
   )
 }

@@ -10,13 +10,14 @@ const ESCAPES: Readonly<Record<string, string>> = { n: '\n', t: '\t' }
 
 /**
  * Splits a command as Compose does, which runs no shell. Source: mattn/go-shellwords.
- * @returns `rest` is what Compose drops, from the first operator on. `undefined` if it refuses the text.
+ * @returns `rest` is what Compose drops, from the first operator on. `undefined` if Compose
+ * refuses the text: for an unclosed quote, a bare parenthesis, or a backslash at the end.
  */
 export function splitWords(text: string): { words: string[]; rest: string } | undefined {
   const words: string[] = []
   /** `undefined` between words. An empty word is written `""`. */
   let word: string | undefined
-  /** The character that closes the open quote or command substitution. */
+  /** The character that closes the open quote or command substitution. Empty if none is open. */
   let closer = ''
   const append = (part: string): void => {
     word = (word ?? '') + part
@@ -29,7 +30,8 @@ export function splitWords(text: string): { words: string[]; rest: string } | un
   let at = 0
   for (; at < text.length; at++) {
     const character = text.charAt(at)
-    if (character === '\\' && closer !== "'") {
+    const isInSingleQuotes = closer === "'"
+    if (character === '\\' && !isInSingleQuotes) {
       at++
       if (at === text.length) return undefined
       append(ESCAPES[text.charAt(at)] ?? text.charAt(at))
@@ -64,7 +66,8 @@ export function splitWords(text: string): { words: string[]; rest: string } | un
   }
 
   endWord()
-  return closer === '' ? { words, rest: text.slice(at) } : undefined
+  const isUnclosed = closer !== ''
+  return isUnclosed ? undefined : { words, rest: text.slice(at) }
 }
 
 /** The index of the word that a shell runs, as in `tini -- bash -o pipefail -ec SCRIPT`, or -1. */
@@ -83,6 +86,7 @@ export function findScript(words: readonly string[]): number {
 
 /** `name` holds the secret. `isOneWord`: Compose's pasted value would be one word without quotes. */
 type Reference = { name: string; isOneWord: boolean }
+/** `<<'EOF'` is quoted, and its `end` is `EOF`. */
 type HereDocument = { end: string; isQuoted: boolean }
 /** What a place of a script is inside of. The shell expands nothing in a quoted here-document. */
 type Context = "'" | '"' | '`' | '(' | 'comment' | 'document' | 'quoted-document'
@@ -149,9 +153,11 @@ function scan(script: string, at: number, open: Context[], waiting: HereDocument
   const isLiteral = inside === "'" || inside === 'comment' || inside === 'quoted-document'
   if (isLiteral) return 1
 
-  // Escapes and command substitutions work in text too. The caller must see every marker.
-  const isInText = inside === '"' || inside === 'document'
+  // A backslash takes the next character along, except a secret's marker, which the caller must see.
   if (character === '\\') return script[at + 1] === MARK ? 1 : 2
+
+  // In text, only a backtick or `$(` begins a command. In code, a bare `(` does too.
+  const isInText = inside === '"' || inside === 'document'
   if (character === '`' || (character === '(' && (!isInText || previous === '$'))) {
     open.push(character)
     return 1
@@ -160,7 +166,7 @@ function scan(script: string, at: number, open: Context[], waiting: HereDocument
 
   // Here-documents, quotes and comments begin only in code.
   if (character === '<') return scanRedirection(script, at, waiting)
-  const beginsWord = !/\S/.test(previous)
+  const beginsWord = previous === '' || /\s/.test(previous)
   if (character === '"' || character === "'") open.push(character)
   else if (character === '#' && beginsWord) open.push('comment')
   return 1
@@ -176,11 +182,11 @@ function scanLineEnd(script: string, at: number, open: Context[], waiting: HereD
   const isInDocument = inside === 'document' || inside === 'quoted-document'
   if (!isInDocument) open.push(document.isQuoted ? 'quoted-document' : 'document')
 
-  const [line = ''] = script.slice(at + 1, at + MAX_DELIMITER).split('\n')
-  if (line.trim() !== document.end) return 1
+  const [nextLine = ''] = script.slice(at + 1, at + MAX_DELIMITER).split('\n')
+  if (nextLine.trim() !== document.end) return 1
   open.pop()
   waiting.shift()
-  return 1 + line.length
+  return 1 + nextLine.length
 }
 
 /** Of `<`, `<<END` and `<<<`, only the second announces a here-document. */

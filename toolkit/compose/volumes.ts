@@ -28,31 +28,35 @@ export type Storage = {
 
 /** A folder here is configuration even without `:ro`. Elsewhere its files may be private data. */
 const CONFIGURATION = /^\/(?:etc\/|usr\/local\/etc\/|docker-entrypoint|usr\/share\/nginx\/html)/
+/** Such as `app.conf`, `Caddyfile` or `.env`, but not `conf.d`. */
+const LIKELY_FILE = /\w\.(?!d$)[a-z]{1,5}\d?$|file$|\/\.env$/
 
+/** @param images - Each service after its dependencies, whose mounts `volumes_from` may inherit. */
 export function convertVolumes(
   root: Reader,
   images: ReadonlyMap<Service, ReadImage>,
   definitions: Definitions,
-  name: string,
+  appName: string,
 ): Storage {
   const services = [...images.keys()]
   const composeMounts = new Map<string, Mount[]>()
   for (const service of services)
     composeMounts.set(service.name, readMounts(service, definitions, composeMounts))
 
-  const pod = new PodVolumes(name, listRemainingMounts(root, services, composeMounts))
-  const folders = findFolders(services, composeMounts)
+  const pod = new PodVolumes(appName, listRemainingMounts(root, services, composeMounts))
+  const folders = assignFolders(services, composeMounts)
+  // This adds to both maps.
   const imageVolumes = addImageVolumes(images, { mounts: composeMounts, folders })
 
   const mounts = new Map<Service, VolumeMount[]>()
-  const pinned = new Map<string, number>()
+  const fileCounts = new Map<string, number>()
   for (const service of services) {
     const serviceMounts = composeMounts.get(service.name) ?? []
-    mounts.set(service, convertMounts(service, serviceMounts, folders, pod, pinned))
+    mounts.set(service, convertMounts(service, serviceMounts, folders, pod, fileCounts))
   }
 
   const { volumes, files, hasClaim } = pod
-  const storage = { mounts, volumes, files, pinned, hasClaim, imageVolumes }
+  const storage = { mounts, volumes, files, pinned: fileCounts, hasClaim, imageVolumes }
   reportSharedClaim(root, services, storage)
   return storage
 }
@@ -69,28 +73,31 @@ function listRemainingMounts(
   return (root.project.earlier?.mounts ?? []).filter(({ id }) => ids.includes(id))
 }
 
-function findFolders(services: readonly Service[], mounts: ServiceMounts): Folders {
+function assignFolders(services: readonly Service[], mounts: ServiceMounts): Folders {
   const all = [...mounts.values()].flat()
   const folders: Folders = new Map()
   for (const { name, reader } of services)
-    for (const mount of mounts.get(name) ?? []) folders.set(mount, findFolder(reader, mount, all))
+    for (const mount of mounts.get(name) ?? []) folders.set(mount, assignFolder(reader, mount, all))
   return folders
 }
 
-/** Adds the service's volumes to `pod`, and the number of its files to `pinned`. */
+/** Adds the service's volumes to `pod`, and the number of its files to `fileCounts`. */
 function convertMounts(
   { reader, container }: Service,
   mounts: readonly Mount[],
   folders: Folders,
   pod: PodVolumes,
-  pinned: Storage['pinned'],
+  fileCounts: Storage['pinned'],
 ): VolumeMount[] {
   return mounts.flatMap((mount): VolumeMount[] => {
     const { target: mountPath, source } = mount
     const outer = mounts.find(
       (other) => folders.get(other) && mountPath.startsWith(`${other.target}/`),
     )
-    if (outer !== undefined) return nest(reader, mount, outer, folders)
+    if (outer !== undefined) {
+      reportNestedMount(reader, mount, outer, folders)
+      return []
+    }
 
     const readOnly = mount.isReadOnly && { readOnly: true as const }
     if (source.kind === 'memory')
@@ -103,12 +110,12 @@ function convertMounts(
     }
 
     const files = readFiles(reader, mount)
-    pinned.set(container, (pinned.get(container) ?? 0) + files.length)
+    fileCounts.set(container, (fileCounts.get(container) ?? 0) + files.length)
     return pod.addFiles(reader, mount, files)
   })
 }
 
-/** Your own hosts give the volume to only one main container. */
+/** Self-hosted nodes give the volume to only one main container. */
 function reportSharedClaim(root: Reader, services: readonly Service[], storage: Storage): void {
   const users = services.filter(
     (service) => service.role !== 'init' && mountsClaim(storage, service),
@@ -121,74 +128,95 @@ function reportSharedClaim(root: Reader, services: readonly Service[], storage: 
 export const mountsClaim = ({ mounts }: Storage, service: Service): boolean =>
   mounts.get(service)?.some(({ name }) => name === CLAIM_VOLUME) === true
 
-/** @returns The folder of the persistent volume, if the mount holds data. */
-function findFolder(reader: Reader, mount: Mount, all: readonly Mount[]): string | undefined {
+/**
+ * A local folder is either data, which gets a folder of the persistent volume, or configuration,
+ * whose files are pinned in the manifest. Records the former for the lock file.
+ * @returns The folder of the persistent volume, if the mount holds data.
+ */
+function assignFolder(reader: Reader, mount: Mount, all: readonly Mount[]): string | undefined {
   const { source, target } = mount
-  if (source.kind !== 'local') return source.kind === 'volume' ? source.folder : undefined
+  if (source.kind === 'volume') return source.folder
+  if (source.kind !== 'local') return undefined
   const entry = reader.project.entry(source.path)
-  const alike = all.filter(
-    (other) => other.source.kind === 'local' && other.source.path === source.path,
-  )
   if (entry.kind === 'file' || (entry.kind === 'unreadable' && !entry.isFolder)) return undefined
 
   const { earlier } = reader.project
-  const usual = (alike[0]?.source as Local | undefined)?.folder ?? source.folder
-  const kept = earlier?.dataFolderOf(source, usual)
-  const isWritable = alike.some((other) => !other.isReadOnly)
-  const isData = alike.some((other) => !other.isReadOnly && !CONFIGURATION.test(other.target))
-  const isShared = all.some(
-    (other) =>
-      other.source.kind === 'local' &&
-      !other.isReadOnly &&
-      (isBelow(source.path, other.source.path) || isBelow(other.source.path, source.path)),
-  )
+  const { defaultFolder, isWrittenAsData, canBeWritten } = summarizeMountsOf(source, all)
+  const earlierFolder = earlier?.dataFolderOf(source, defaultFolder)
+  const folder = earlierFolder ?? defaultFolder
 
-  // A local run fills a folder of the volume with private files. So only `init` pins one, on request.
-  const staysData = kept !== undefined && (isWritable || isShared || !earlier?.mayPublish)
+  // A local run fills a data folder with private files. So it turns into configuration only when
+  // nothing writes to it, and the command is `init` (`mayPublish`).
+  const staysData = earlierFolder !== undefined && (canBeWritten || !earlier?.mayPublish)
   const isFilled = entry.kind === 'unreadable' || (entry.kind === 'folder' && hasFiles(entry.names))
-  if (isFilled && !isData && !staysData) return undefined
+  const isConfiguration = isFilled && !isWrittenAsData && !staysData
+  if (isConfiguration) return undefined
 
-  // A pinned folder is empty in a checkout that lacks its private files.
-  const isEmptied =
-    !isData &&
+  // A pinned folder is empty in a checkout that lacks its private files. That does not make it data.
+  const lacksPrivateFiles =
+    !isWrittenAsData &&
     earlier?.pinned?.has(source.id) &&
     earlier.sealedFiles.some((id) => isBelow(id, source.id))
-  const isLasting = !isEmptied && (isWritable || isShared || staysData)
-  reader.record(source, { kind: isLasting ? 'data' : 'empty' })
-  if (isLasting) {
-    reader.findings.dataFolders.set(source.id, kept ?? usual)
+  if (!lacksPrivateFiles && (canBeWritten || staysData)) {
+    reader.record(source, { kind: 'data' })
+    reader.findings.dataFolders.set(source.id, folder)
     reader.findings.dataPaths.add(source.path)
+  } else {
+    // It is a folder of the volume only until it has files to pin.
+    reader.record(source, { kind: 'empty' })
   }
 
   if (isFilled) reader.differ('not-copied', source.written)
-  if (entry.kind === 'missing' && /\w\.(?!d$)[a-z]{1,5}\d?$|file$|\/\.env$/.test(target))
+  if (entry.kind === 'missing' && LIKELY_FILE.test(target))
     reader.differ('maybe-file', source.written)
-  return kept ?? usual
+  return folder
+}
+
+/** How all services together use a local folder. Its first mount names it in the volume. */
+function summarizeMountsOf(
+  { path, folder }: Local,
+  all: readonly Mount[],
+): { defaultFolder: string; isWrittenAsData: boolean; canBeWritten: boolean } {
+  const mounts = all.filter(({ source }) => source.kind === 'local' && source.path === path)
+  const writable = mounts.filter(({ isReadOnly }) => !isReadOnly)
+  const hasWritableParentOrChild = all.some(
+    ({ source, isReadOnly }) =>
+      source.kind === 'local' &&
+      !isReadOnly &&
+      (isBelow(path, source.path) || isBelow(source.path, path)),
+  )
+  return {
+    defaultFolder: (mounts[0]?.source as Local | undefined)?.folder ?? folder,
+    isWrittenAsData: writable.some(({ target }) => !CONFIGURATION.test(target)),
+    canBeWritten: writable.length > 0 || hasWritableParentOrChild,
+  }
 }
 
 /** The guest mounts nothing inside the persistent volume. A folder that nobody shares lasts there anyway. */
-function nest(
+function reportNestedMount(
   reader: Reader,
   mount: Mount,
   outer: Mount,
   folders: ReadonlyMap<Mount, string | undefined>,
-): [] {
-  const [own, above] = [folders.get(mount), folders.get(outer)]
-  const isInPlace = own === above + mount.target.slice(outer.target.length)
+): void {
+  const innerFolder = folders.get(mount)
+  // As with ./data:/data and ./data/logs:/data/logs.
+  const isReachedThroughOuter =
+    innerFolder === folders.get(outer) + mount.target.slice(outer.target.length)
   const isShared = [...folders].some(
     ([other, folder]) =>
       other !== mount &&
       folder !== undefined &&
-      (`${folder}/`.startsWith(`${own}/`) || own?.startsWith(`${folder}/`)),
+      (`${folder}/`.startsWith(`${innerFolder}/`) || innerFolder?.startsWith(`${folder}/`)),
   )
-  if (own !== undefined && !outer.isReadOnly && !outer.isOfImage && (isInPlace || !isShared))
+  const outerCanHoldIt = innerFolder !== undefined && !outer.isReadOnly && !outer.isOfImage
+  if (outerCanHoldIt && (isReachedThroughOuter || !isShared))
     reader.differ('nested', `${reader.service}:${show(mount.target)}`)
   else
     reader.refuse(
       mount.node,
       `${show(mount.target)} lies inside the volume at ${show(outer.target)}, where a pod can mount nothing. Mount one of them elsewhere.`,
     )
-  return []
 }
 
 function readFiles(reader: Reader, mount: Mount): File[] {

@@ -74,8 +74,10 @@ type YamlFile = {
   aliasRoom: number
 }
 
+/** Leaves `key` empty: `buildEntries` sets it for the values of a map. */
 function buildNode(node: ParsedNode | null, file: YamlFile): Sized {
   const line = file.lineOf(node?.range[0] ?? 0)
+  // Compose's `!reset` tag clears a value.
   const isNull = node === null || node.tag === '!reset'
   if (isNull) return { key: '', line, size: 1, depth: 0 }
   if (isAlias(node)) return expandAlias(node, line, file)
@@ -124,12 +126,14 @@ function buildEntries({ items }: YAMLMap.Parsed, file: YamlFile): Map<string, Si
   const own = new Map<string, Sized>()
   const merged = new Map<string, Sized>()
   for (const pair of items) {
+    // A key counts as it is written. Only a scalar has a `source`.
     const { source: key, line } = buildNode(pair.key, file)
     const value = buildNode(pair.value, file)
     if (key === undefined)
       throw new SyntaxFault(line, 'A key must be text. Render {{ templates }} first.')
     if (own.has(key)) throw new SyntaxFault(line, 'The key is there twice.')
 
+    // `<<: *a` merges one map, and `<<: [*a, *b]` several.
     if (key === '<<') mergeMaps(merged, value.items ?? [value], line)
     else own.set(key, { ...value, key, line })
   }
@@ -157,37 +161,48 @@ function createLineFinder(text: string): (offset: number) => number {
   }
 }
 
+/** `source` is the scalar without its quotes or block syntax, and `text` is what Compose makes of it. */
 function readScalar(node: Scalar.Parsed, document: string): Pick<Node, 'text' | 'source'> {
   const { srcToken: token, range, tag, type } = node
   let { source } = node
   if (token?.type === 'double-quoted-scalar') source = resolveQuoted(token.source)
   if (token?.type === 'block-scalar') {
+    // The header is such as `|` or `>-`. With `|+`, the blank lines after the block belong to it.
+    const header = Object(token.props[0]).source
     const blanks = /^[ \n]*/.exec(document.slice(range[1]))?.[0] ?? ''
-    source = resolveBlock(Object(token.props[0]).source, token.source + blanks, token.indent)
+    source = resolveBlock(header, token.source + blanks, token.indent)
   }
-  if (type !== 'PLAIN' || tag === 'tag:yaml.org,2002:str') return { source, text: source }
+  const isAlwaysText = type !== 'PLAIN' || tag === 'tag:yaml.org,2002:str'
+  if (isAlwaysText) return { source, text: source }
+
   const value = resolvePlain(source)
   if (value === null) return {}
   if (typeof value === 'number') return { source, text: formatNumber(source, value) }
+  // `resolvePlain` also takes `yes` and `on` for booleans, which Compose does not.
   const isBoolean = typeof value === 'boolean' && /^(?:true|false)$/i.test(source)
-  return { source, text: isBoolean ? String(value) : formatDate(source) }
+  return { source, text: isBoolean ? String(value) : formatIfDate(source) }
 }
 
-/** Go's `%v`. */
+/** Go's `%v`: `0x10` becomes `16`, and `1500000.0` becomes `1.5e+06`. */
 function formatNumber(source: string, value: number): string {
-  if (!Number.isFinite(value)) return Number.isNaN(value) ? 'NaN' : value > 0 ? '+Inf' : '-Inf'
+  if (Number.isNaN(value)) return 'NaN'
+  if (!Number.isFinite(value)) return value > 0 ? '+Inf' : '-Inf'
+
+  // Go keeps all 64 bits of an integer, which `value` may have rounded.
   const digits = source.replaceAll('_', '').replace(/^\+/, '')
   if (/^(?:-?[1-9]\d*|0x[\da-f]+)$/i.test(digits) && Math.abs(value) < 2 ** 64)
     return String(BigInt(digits))
-  const isInteger = /^-?0(?:[box].*|[0-7]*)$/i.test(digits)
+
+  const isPrefixedInteger = /^-?0(?:[box].*|[0-7]*)$/i.test(digits)
   const size = Math.abs(value)
-  if (isInteger || size === 0 || (size >= 1e-4 && size < 1e6)) return String(value)
+  if (isPrefixedInteger || size === 0 || (size >= 1e-4 && size < 1e6)) return String(value)
   return value.toExponential().replace(/e([-+])(\d)$/, 'e$10$2')
 }
 
-function formatDate(source: string): string {
+function formatIfDate(source: string): string {
   const [, day, time = '00:00:00'] =
     /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d:\d\d)Z?)?$/.exec(source) ?? []
+  // A time is written as `2024-01-02T03:04:05Z`, or with neither the T nor the Z.
   const isDate = day !== undefined && source.includes('T') === source.endsWith('Z')
   return isDate && !Number.isNaN(Date.parse(day)) ? `${day} ${time} +0000 UTC` : source
 }
