@@ -44,10 +44,10 @@ export type InspectOptions = RootsInput & {
 
 export async function inspect(io: Io, target: string, options: InspectOptions): Promise<ExitCode> {
   const { url, app } = parseTarget(target, options.app)
-  const { wallet: wallets = [], since, sigstoreRoot, bundle } = options
+  const { wallet: wallets = [], since: earlierReportPath, sigstoreRoot, bundle } = options
   checkWallets(wallets, url)
   const repositories = parseRepositories(options.repo ?? [])
-  const accepted = parseReviewHashes(options.accept ?? [])
+  const acceptedReviews = parseReviewHashes(options.accept ?? [])
 
   const report = await inspectApp({
     network: await readNetwork(io, options.network),
@@ -56,32 +56,34 @@ export async function inspect(io: Io, target: string, options: InspectOptions): 
     app,
     wallets,
     repositories,
-    accepted,
+    accepted: acceptedReviews,
     strict: options.strict,
     minDelay: options.minDelay,
     initdata: await Promise.all((options.initdata ?? []).map((path) => readWorkload(io, path))),
     bundles: bundle && (await Promise.all(bundle.map((path) => readJsonLines(io, path)))).flat(),
     sigstoreRoot: sigstoreRoot && (await readJsonLines(io, sigstoreRoot)),
     earlier:
-      since === undefined
+      earlierReportPath === undefined
         ? undefined
-        : parseEarlier(await readTextInput(io, since, JSON_FILE), since),
+        : parseEarlier(await readTextInput(io, earlierReportPath, JSON_FILE), earlierReportPath),
     anchors: await readAuthorities(io, options),
     replacedRoots: listReplacedRoots(options),
     now: io.now,
   })
 
   printReport(io, report, options)
-  const unmatched = describeUnmatched(report, accepted)
-  if (unmatched !== undefined) io.err(unmatched)
+  const unmatchedReviews = describeUnmatched(report, acceptedReviews)
+  if (unmatchedReviews !== undefined) io.err(unmatchedReviews)
   if (options.html !== undefined) await writeOutput(io, options.html, renderReport(report))
   return report.exitCode
 }
 
 function parseTarget(target: string, expected?: Address): { url?: URL; app: Address | undefined } {
+  // Any letter matches, so that a mistyped app id is reported as such, and not taken for a host name.
   if (/^0x[0-9a-z]*$/i.test(target)) {
     const app = addressArgument('the app id')(target)
-    if ((expected ?? app) !== app) throw new UsageError('--app names another app than the argument')
+    if (expected !== undefined && expected !== app)
+      throw new UsageError('--app names another app than the argument')
     return { app }
   }
   const text = target.includes('://') ? target : `https://${target}`
@@ -148,7 +150,8 @@ async function readJsonLines(io: Io, path: string): Promise<unknown[]> {
   for (const { 0: line, index } of text.matchAll(/\S[^\n]*/g)) {
     const value = tryJson(line)
     if (value === undefined) {
-      // Unless the first line is a value, the file is one document.
+      // If even the first line is invalid, describe the whole file as one document. Otherwise blank out
+      // the earlier lines, so that the error has this line's position in the file.
       const padding = text.slice(0, index).replace(/[^\n]+/g, (run) => ' '.repeat(run.length))
       throw new UsageError(
         `${path} is not one JSON value on each line: ${describeInvalidJson(values.length === 0 ? text : padding + line)}`,

@@ -11,7 +11,7 @@ const collect = (value: string, earlier: string[] | undefined): string[] => [
   ...(earlier ?? []),
   value,
 ]
-const addresses =
+const collectAddresses =
   (name: string) =>
   (text: string, earlier: Address[] | undefined): Address[] => [
     ...(earlier ?? []),
@@ -47,9 +47,10 @@ const RUNTIME_CLASS = [
   'the RuntimeClass that boots the listed guests (default: the one that --measurements names)',
 ] as const
 
-const GUEST = 'its measurements file, or the start of a measurement or name; repeatable'
+const GUEST_HELP = 'its measurements file, or the start of a measurement or name; repeatable'
 
-const handlers = () => import('../network.ts')
+/** Loaded only when a command runs. */
+const loadHandlers = () => import('../network.ts')
 
 /** Adds a command with the options that choose the RPC providers and the signer. */
 const signerCommand = (parent: Command, name: string, description: string) =>
@@ -90,7 +91,7 @@ function addCreateCommand(network: Command, { io }: Context): void {
     .option(
       '--operator <address>',
       'allow this operator from the start; repeatable',
-      addresses('--operator'),
+      collectAddresses('--operator'),
     )
     .option('--name <text>', 'distinguishes several networks of one owner on one chain', 'default')
     .option(...MEASUREMENTS)
@@ -124,12 +125,12 @@ function addCreateCommand(network: Command, { io }: Context): void {
         "$ eigenx-tee network create --key-file ~/.config/eigenx-tee/owner.key --measurements guest/measurements.toml --team 'https://kms-{n}.example.com' --fund 0.2 --account-key ~/.config/eigenx-tee/accounts/kms-{n}.key",
       ),
     )
-    .action(async (options) => (await handlers()).create(io, options))
+    .action(async (options) => (await loadHandlers()).create(io, options))
 }
 
 function addOwnerCommands(network: Command, { io }: Context): void {
   ownerCommand(network, 'allow', 'let operators register')
-    .argument('<address...>', 'as "kms init" printed it', addresses('<address>'))
+    .argument('<address...>', 'as "kms init" printed it', collectAddresses('<address>'))
     .option('--fund <eth>', 'also top up each account to this balance, for gas', parseEther)
     .addHelpText(
       'after',
@@ -138,11 +139,11 @@ function addOwnerCommands(network: Command, { io }: Context): void {
       ),
     )
     .action(async (operators, options) =>
-      (await handlers()).administer(io, 'allow', operators, options),
+      (await loadHandlers()).administer(io, 'allow', operators, options),
     )
 
   ownerCommand(network, 'remove', 'take operators off the allowlist and out of the set')
-    .argument('<address...>', 'operators', addresses('<address>'))
+    .argument('<address...>', 'operators', collectAddresses('<address>'))
     .option('--force', 'even if too few operators or key shares remain for a reshare')
     .addHelpText(
       'after',
@@ -152,7 +153,7 @@ function addOwnerCommands(network: Command, { io }: Context): void {
       ),
     )
     .action(async (operators, options) =>
-      (await handlers()).administer(io, 'remove', operators, options),
+      (await loadHandlers()).administer(io, 'remove', operators, options),
     )
 
   ownerCommand(
@@ -180,7 +181,7 @@ function addOwnerCommands(network: Command, { io }: Context): void {
         '$ eigenx-tee network replace 0x… --fund 0.2 --account-key ~/.config/eigenx-tee/accounts/kms-{n}.key --key-file ~/.config/eigenx-tee/owner.key',
       ),
     )
-    .action(async (operator, options) => (await handlers()).replace(io, operator, options))
+    .action(async (operator, options) => (await loadHandlers()).replace(io, operator, options))
 
   ownerCommand(network, 'transfer', 'hand the operator registry to another owner')
     .requiredOption('--to <address>', 'the new owner, such as a Safe', addressArgument('--to'))
@@ -191,7 +192,9 @@ function addOwnerCommands(network: Command, { io }: Context): void {
         '$ eigenx-tee network transfer --to 0x… --key-file ~/.config/eigenx-tee/owner.key',
       ),
     )
-    .action(async (options) => (await handlers()).administer(io, 'transfer', [options.to], options))
+    .action(async (options) =>
+      (await loadHandlers()).administer(io, 'transfer', [options.to], options),
+    )
 }
 
 /** These read or write the network file, and send no transaction. */
@@ -204,9 +207,13 @@ function addNetworkFileCommands(network: Command, { io, exit }: Context): void {
     .option(
       '--add <address...>',
       'list these operators, each with its registered signing key, or else with the key of its own address',
-      addresses('--add'),
+      collectAddresses('--add'),
     )
-    .option('--remove <address...>', 'take these operators off the list', addresses('--remove'))
+    .option(
+      '--remove <address...>',
+      'take these operators off the list',
+      collectAddresses('--remove'),
+    )
     .option(...JSON_OPTION)
     .addHelpText(
       'after',
@@ -216,7 +223,7 @@ function addNetworkFileCommands(network: Command, { io, exit }: Context): void {
         '$ eigenx-tee network members --add 0x…',
       ),
     )
-    .action(async (options) => (await handlers()).members(io, options))
+    .action(async (options) => (await loadHandlers()).members(io, options))
 
   network
     .command('status')
@@ -231,7 +238,7 @@ function addNetworkFileCommands(network: Command, { io, exit }: Context): void {
     )
     .option(
       '--guest <guest>',
-      `exit code 1 unless a threshold is known to serve this guest: ${GUEST}`,
+      `exit code 1 unless a threshold is known to serve this guest: ${GUEST_HELP}`,
       collect,
     )
     .option(...JSON_OPTION)
@@ -243,7 +250,7 @@ function addNetworkFileCommands(network: Command, { io, exit }: Context): void {
         '$ eigenx-tee network status --min-tolerance 1',
       ),
     )
-    .action(async (options) => exit(await (await handlers()).status(io, options)))
+    .action(async (options) => exit(await (await loadHandlers()).status(io, options)))
 
   network
     .command('update')
@@ -251,7 +258,7 @@ function addNetworkFileCommands(network: Command, { io, exit }: Context): void {
     .option(...NETWORK)
     .option(...RPC_URL)
     .option(...MEASUREMENTS)
-    .option('--retire <guest>', `give this guest an end date: ${GUEST}`, collect)
+    .option('--retire <guest>', `give this guest an end date: ${GUEST_HELP}`, collect)
     .option('--until <date>', 'with --retire: its last day in UTC, such as 2027-05-01')
     .option(...SET)
     .option(...BOOTSTRAP_URL)
@@ -265,7 +272,7 @@ function addNetworkFileCommands(network: Command, { io, exit }: Context): void {
         '$ eigenx-tee network update --measurements b.toml --retire a.toml --until 2027-05-01',
       ),
     )
-    .action(async (options) => (await handlers()).update(io, options))
+    .action(async (options) => (await loadHandlers()).update(io, options))
 
   network
     .command('export')
@@ -280,7 +287,7 @@ function addNetworkFileCommands(network: Command, { io, exit }: Context): void {
         '$ eigenx-tee network export --config operator.toml',
       ),
     )
-    .action(async (options) => (await handlers()).exportFile(io, options))
+    .action(async (options) => (await loadHandlers()).exportFile(io, options))
 }
 
 function addInitCommand(program: Command, { io }: Context): void {

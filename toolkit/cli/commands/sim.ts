@@ -25,13 +25,14 @@ export function addSimCommands(program: Command, context: Context): void {
   addDemoCommand(program, context)
   const sim = addSimCommand(program, context)
 
-  // `sim` has --state too, and consumes it first.
-  const runningState = async (): Promise<string> =>
+  // In "sim run --state X", Commander gives --state to `sim`, which has that option too.
+  // So the subcommands read it from `sim`, and look for the folder if it was not given.
+  const findRunningState = async (): Promise<string> =>
     sim.getOptionValueSource('state') === 'default'
       ? (await import('../../sim/find-state.ts')).chooseState(context.io)
       : sim.opts().state
-  addRunCommand(sim, context, runningState)
-  addControlCommands(sim, context, runningState)
+  addRunCommand(sim, context, findRunningState)
+  addControlCommands(sim, context, findRunningState)
 }
 
 function addDemoCommand(program: Command, { io, exit }: Context): void {
@@ -101,6 +102,7 @@ function addSimCommand(program: Command, { io, exit }: Context) {
     )
     .action(async (command, options) => {
       // Without this check, a misspelled subcommand would start a devnet and run as a program.
+      // Commander's types omit `rawArgs`, hence `Object`.
       if (command.length > 0 && !Object(program).rawArgs.includes('--'))
         sim.error(`error: unknown command '${command[0]}'; a program to run goes after --`)
       exit(await (await import('../../sim/sim.ts')).runSim(io, { ...options, command }))
@@ -112,7 +114,7 @@ function addSimCommand(program: Command, { io, exit }: Context) {
 function addRunCommand(
   sim: CommandUnknownOpts,
   { io, exit }: Context,
-  runningState: FindState,
+  findRunningState: FindState,
 ): void {
   sim
     .command('run')
@@ -135,7 +137,7 @@ function addRunCommand(
     )
     .action(async (command, options) => {
       const { runWithPod } = await import('../../sim/shell.ts')
-      const status = await runWithPod(io, await runningState(), command, options)
+      const status = await runWithPod(io, await findRunningState(), command, options)
       // Passes on the child's exit code.
       exit(status as ExitCode)
     })
@@ -144,20 +146,21 @@ function addRunCommand(
 function addControlCommands(
   sim: CommandUnknownOpts,
   { io, exit }: Context,
-  runningState: FindState,
+  findRunningState: FindState,
 ): void {
-  const control = (name: Control, description: string, ...text: string[]) => {
+  const addControl = (name: Control, description: string, ...helpText: string[]) => {
     const command = sim
       .command(name)
       .description(description)
       .option(...RUNNING_STATE)
-      .addHelpText('after', help(...text))
+      .addHelpText('after', help(...helpText))
     return command.action(async () => {
       const { commandSimulator } = await import('../../sim/control.ts')
-      // The simulator may have another working directory.
+      // `apply` sends an absolute path, because the simulator may have another working directory.
       const argument = name === 'apply' ? resolve(command.args[0] ?? 'release') : command.args[0]
-      const state = await runningState()
+      const state = await findRunningState()
 
+      // A command that replaces the pod ends with notes on what changed. For the others, `shell` is absent.
       const replacesPod = name === 'upgrade' || name === 'apply'
       const shell = replacesPod ? await import('../../sim/shell.ts') : undefined
       const earlierPod = await shell?.readPod(state)
@@ -169,38 +172,38 @@ function addControlCommands(
     })
   }
 
-  control(
+  addControl(
     'upgrade',
     'release the current manifest and secrets, and restart the pod',
     'Runs "release prepare" and "release upgrade", and confirms the upgrade. Exit code 1 if the new pod gets no key.',
     '$ eigenx-tee sim upgrade',
   )
-  control(
+  addControl(
     'apply',
     'replace the pod by that of a release on the simulator’s network',
     'The simulator’s counterpart of "kubectl apply". Exit code 1 if the pod gets no key. "sim upgrade" returns to the simulator’s own app.',
     '$ eigenx-tee sim apply release/',
   ).argument('[folder]', 'a published release folder (default: release)')
-  control(
+  addControl(
     'restart-pod',
     'restart the pod: it attests again and gets the same keys',
     'Exit code 1 if the pod gets no key.',
     '$ eigenx-tee sim restart-pod',
   )
-  control('kill-operator', 'crash an operator', '$ eigenx-tee sim kill-operator 2').argument(
+  addControl('kill-operator', 'crash an operator', '$ eigenx-tee sim kill-operator 2').argument(
     '[number]',
     'which operator (default: the last running one)',
   )
-  control('start-operator', 'restart an operator', '$ eigenx-tee sim start-operator 2').argument(
+  addControl('start-operator', 'restart an operator', '$ eigenx-tee sim start-operator 2').argument(
     '[number]',
     'which operator (default: the first stopped one)',
   )
-  control(
+  addControl(
     'fund',
     'set the balance of a devnet address to 100 ETH',
     '$ eigenx-tee sim fund 0x…',
   ).argument('[address]', 'recipient (default: the app’s first address)')
-  control(
+  addControl(
     'read-data',
     'decrypt a delegation tenant’s data as an authorised reader',
     'On first use the operators restart and run a DKG for the tenant’s key, which takes a few seconds.',
