@@ -53,8 +53,7 @@ type Run = Kubectl['run']
 /** A release's manifest, and where it goes in the cluster. */
 type ClusterManifest = {
   manifest: Manifest
-  /** Runs kubectl in the workload's namespace. */
-  scoped: Run
+  runInNamespace: Run
   /** The namespace and the context, for messages. */
   place: string
   expected: Expected
@@ -88,16 +87,16 @@ export async function openCluster(
     const own = asRecord(manifest.workload.value.metadata).namespace || namespace
     const scope = own ? [`--namespace=${own}`] : []
     const named = context === IN_CLUSTER ? scope : [...scope, `--context=${context}`]
-    const scoped: Run = (args) => run([...args, ...scope])
+    const runInNamespace: Run = (args) => run([...args, ...scope])
     const place = `the namespace ${own || 'default'} of the context ${context}`
-    return { manifest, scoped, place, expected: expectManifest(manifest, named) }
+    return { manifest, runInNamespace, place, expected: expectManifest(manifest, named) }
   }
 
   const check: Target['check'] = async (release) => {
     const { podYaml } = release.prepared
-    const { manifest, scoped, place, expected } = openManifest(release)
+    const { manifest, runInNamespace, place, expected } = openManifest(release)
     const live = await readLiveObjects(run, podYaml)
-    if (typeof live === 'string') return quoteError(live)
+    if (isKubectlError(live)) return quoteError(live)
     const { isOk, err } = await applyManifest(
       run,
       podYaml,
@@ -105,13 +104,13 @@ export async function openCluster(
       options.dryRun ? 'dry-run' : 'check',
     )
     if (!isOk) {
-      const earlier = adviseOnEarlier(expected, live, IMMUTABLE.test(err))
-      return [...quoteError(err), ...earlier, ...adviseOnFixedClass(err)]
+      const refusal = refuseInPlaceUpdate(expected, live, IMMUTABLE.test(err))
+      return [...quoteError(err), ...refusal, ...adviseOnFixedClass(err)]
     }
     const reasons = await checkRuntimeClass(run, release, manifest)
     const claims = findVolumeClaims(manifest)
     if (reasons.length > 0 || claims === undefined) return reasons
-    const found = await readLiveClaims(scoped, claims)
+    const found = await readLiveClaims(runInNamespace, claims)
     const own = found?.find(({ metadata }) => metadata.name === claims.first)
     const where = `claim ${claims.first} in ${place}`
     // Such a claim lasts only as long as its pod, and a StatefulSet then creates a blank one.
@@ -124,16 +123,16 @@ export async function openCluster(
   }
 
   const readClaimBytes: Target['readClaimBytes'] = async (release) => {
-    const { manifest, scoped } = openManifest(release)
+    const { manifest, runInNamespace } = openManifest(release)
     const claims = findVolumeClaims(manifest)
-    const found = (claims && (await readLiveClaims(scoped, claims))) ?? []
+    const found = (claims && (await readLiveClaims(runInNamespace, claims))) ?? []
     const sizes = found.flatMap((claim) => parseQuantity(requestOf(claim)) ?? [])
     return sizes.length === 0 ? undefined : Math.min(...sizes)
   }
 
   const waitForPods = (
     { release }: Preparation,
-    { manifest, scoped, expected }: ClusterManifest,
+    { manifest, runInNamespace, expected }: ClusterManifest,
     change: AppliedChange,
     signal: AbortSignal,
   ): ReturnType<typeof watchRollout> => {
@@ -143,7 +142,7 @@ export async function openCluster(
       {
         expected,
         change,
-        observe: (isWide) => observe(scoped, manifest, isWide),
+        observe: (isWholeNamespace) => observe(runInNamespace, manifest, isWholeNamespace),
         readRecords: openKeyRecords(io, folder, release, options, !replacesPods(expected)),
         seconds: () => performance.now() / 1000,
         now: () => new Date(),
@@ -156,24 +155,26 @@ export async function openCluster(
     )
   }
 
+  /** Applies the manifest of a release that is final on chain, and waits for its pods. */
   const start: Target['start'] = async (release, signal) => {
-    // Not the file, which a checkout of another branch may have replaced during the wait.
+    // From memory: during the wait for finality, a git checkout may have replaced release/pod.yaml.
     const { podYaml } = release.prepared
     const opened = openManifest(release)
-    const { manifest, scoped, expected } = opened
+    const { manifest, runInNamespace, expected } = opened
 
     if ((await readNamespace()) !== namespace) {
       const reason = `The namespace of the context ${context} changed meanwhile, so nothing was applied.`
       return { status: 'not-ready', reasons: [reason, 'Run this command again.'] }
     }
     const live = await readLiveObjects(run, podYaml)
-    if (typeof live === 'string') return fail(live, signal)
+    if (isKubectlError(live)) return fail(live, signal)
     // Kubernetes would change a Pod's annotations and images in place, under the guest of the old release.
-    const held = adviseOnEarlier(expected, live)
-    if (held.length > 0) return { status: 'not-ready', reasons: ['Nothing was applied.', ...held] }
+    const refusal = refuseInPlaceUpdate(expected, live)
+    if (refusal.length > 0)
+      return { status: 'not-ready', reasons: ['Nothing was applied.', ...refusal] }
 
     const claims = findVolumeClaims(manifest)
-    const claimsBefore = (claims && (await readLiveClaims(scoped, claims))) ?? []
+    const claimsBefore = (claims && (await readLiveClaims(runInNamespace, claims))) ?? []
     if (signal.aborted) return { status: 'interrupted', reasons: [] }
 
     const appliedAt = Date.now()
@@ -181,31 +182,45 @@ export async function openCluster(
     for (const line of quoteLines(applied.out)) showLine(io, line)
     if (!applied.isOk) return fail(applied.err, signal)
 
+    // Only an app with a persistent volume has claims, which the manifest may have enlarged.
     const expansion = claims && { claims, before: claimsBefore, live, expected }
     if (expansion !== undefined)
-      await waitForExpansion(io, scoped, expansion, timeoutSeconds, signal)
-    const change = { appliedAt, isExpanding: expansion && watchExpansion(expansion, scoped) }
-    const { pods, ...outcome } = await waitForPods(release, opened, change, signal)
+      await waitForExpansion(io, runInNamespace, expansion, timeoutSeconds, signal)
+    const readIsExpanding = expansion && watchExpansion(expansion, runInNamespace)
+    const rollout = await waitForPods(release, opened, { appliedAt, readIsExpanding }, signal)
 
+    return reportRollout(release, opened, rollout, live, signal)
+  }
+
+  /** Adds the app's wallet to the outcome, and advice on its disks, its domain and leftover Services. */
+  async function reportRollout(
+    release: Preparation,
+    { manifest, runInNamespace, expected }: ClusterManifest,
+    { pods, ...outcome }: PodOutcome & { pods: readonly Pod[] },
+    objectsBefore: readonly LiveObject[],
+    signal: AbortSignal,
+  ): Promise<PodOutcome> {
     const currentPods = pods.filter(
       ({ metadata }) => expected.originOf(metadata.annotations) === 'current',
     )
-    const wallet = await findWallet(io, scoped, currentPods, folder, options)
+    const wallet = await findWallet(io, runInNamespace, currentPods, folder, options)
     const reasons = [
       ...outcome.reasons,
       ...adviseOnBlankDisks(release.prepared, outcome, currentPods),
     ]
+
     if (outcome.status === 'deployed' || outcome.status === 'applied') {
-      const awaitsLoadBalancer = !hasHttpsService(live, manifest) && currentPods.length > 0
+      const isServiceNew = !hasHttpsService(objectsBefore, manifest)
+      const awaitsLoadBalancer = isServiceNew && currentPods.length > 0
       const seconds = awaitsLoadBalancer ? Math.min(timeoutSeconds, LOAD_BALANCER_SECONDS) : 0
       const domainAdvice = await describeDomain(release, {
         ...expected,
-        run: scoped,
+        run: runInNamespace,
         visit: (url, domain) => visitApp(url, { domain, signal }),
         retry: waitForLoadBalancer(io, seconds, signal),
       })
       reasons.push(...domainAdvice)
-      await warnOfLeftovers(io, scoped, manifest, expected)
+      await warnOfLeftovers(io, runInNamespace, manifest, expected)
     }
     return { ...outcome, reasons, ...(wallet && { wallet }) }
   }
@@ -223,9 +238,9 @@ async function waitForExpansion(
   const endMs = performance.now() + 1000 * timeoutSeconds
   const wait = async (seconds: number): Promise<boolean> =>
     performance.now() < endMs && sleep(1000 * seconds, true, { signal }).catch(() => false)
-  const stepsLeft = await followExpansion(expansion, { run, show: io.err, sleep: wait })
-  // Not after the wait for the pods: an app with a full volume becomes ready only after these commands.
-  for (const line of [...adviseOnSize(expansion), ...stepsLeft]) io.err(line)
+  const userSteps = await followExpansion(expansion, { run, show: io.err, sleep: wait })
+  // Printed now, because an app with a full volume becomes ready only once the user runs these commands.
+  for (const line of [...adviseOnSize(expansion), ...userSteps]) io.err(line)
 }
 
 const hasHttpsService = (live: readonly LiveObject[], { name }: Manifest): boolean =>
@@ -264,6 +279,9 @@ function waitForLoadBalancer(
   }
 }
 
+const isKubectlError = (result: LiveObject[] | string): result is string =>
+  typeof result === 'string'
+
 const quoteError = (error: string): string[] => quoteLines(error).slice(-MAX_ERROR_LINES)
 
 /** A terminal's Ctrl-C ends kubectl too. */
@@ -275,17 +293,21 @@ const fail = (error: string, signal: AbortSignal): PodOutcome =>
         reasons: [...quoteError(error), 'Correct the cause, and deploy again.'],
       }
 
-/** A Pod or a Job runs one release for all its life. */
-function adviseOnEarlier(
+/**
+ * A Pod or a Job runs one release for all its life.
+ * @returns The lines of a refusal if the cluster has a different Pod or Job of this name, else none.
+ */
+function refuseInPlaceUpdate(
   expected: Expected,
   live: readonly LiveObject[],
-  hasChanged = false,
+  isKnownToDiffer = false,
 ): string[] {
   const { kind, name, kubectl, originOf } = expected
   const found = live.find((object) => object.kind === kind && object.metadata.name === name)
   if (found === undefined || (kind !== 'Pod' && kind !== 'Job')) return []
   const { metadata } = kind === 'Pod' ? found : asRecord(found.spec.template)
-  if (!hasChanged && originOf(asRecord(asRecord(metadata).annotations)) === 'current') return []
+  if (!isKnownToDiffer && originOf(asRecord(asRecord(metadata).annotations)) === 'current')
+    return []
   return [
     `${kind} ${name} differs from this release’s, and Kubernetes does not replace a ${kind}.`,
     `Run "${kubectl(`delete ${kind.toLowerCase()} ${name}`)}", then deploy again.`,
@@ -306,7 +328,7 @@ async function checkRuntimeClass(
     : []
 }
 
-/** A pod that has crashed since, or that lacks a receipt, has the same wallet. */
+/** Reads the wallet from a pod's log. Any pod will do, even one that has crashed or lacks a receipt. */
 async function findWallet(
   io: Io,
   run: Run,

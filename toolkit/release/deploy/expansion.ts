@@ -149,7 +149,7 @@ export async function followExpansion(
 export function watchExpansion(
   { claims, before }: Expansion,
   run: Kubectl['run'],
-): AppliedChange['isExpanding'] {
+): AppliedChange['readIsExpanding'] {
   const lacksSize = (claim: LiveClaim): boolean =>
     isLess(claim.status?.capacity?.storage, claims.request)
   if (!before.some(lacksSize)) return undefined

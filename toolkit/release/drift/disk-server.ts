@@ -14,7 +14,7 @@ type Server = NonNullable<VolumeConfig['server']>
 const CODE = 'DISK_SERVER_DIFFERS'
 
 /**
- * @param apps - The release's workloads in `file`. Pods alone say nothing about their server.
+ * @param apps - The release's workloads in `file`, the manifest to check.
  * @param prepared - The manifest that `release prepare` wrote.
  */
 export function compareDiskServer(
@@ -42,11 +42,13 @@ export function compareDiskServer(
     return [refusal(CODE, path, message)]
   }
   if (actual === undefined) {
+    // A file with only the app's Pods says nothing about their server.
     if (apps.every(({ kind }) => kind === 'Pod')) return []
     const message = 'The file lacks the disk server, without which the pod does not start.'
     return [makeFinding('warn', 'NOT_COMPARED', path, message)]
   }
 
+  // Each comparison gives a message or `undefined`. Several workloads may give the same message.
   const problems = new Set([compareClaims(actual, expected)])
   for (const app of apps)
     problems.add(findMissingServers(server, app.object.value.spec, actual.object.value.spec))
@@ -93,14 +95,18 @@ export function findMissingServers(
   server: unknown,
   kubectl = (args: string): string => `kubectl ${args}`,
 ): string | undefined {
-  const [pods, servers] = [ordinalsOf(app), ordinalsOf(server)]
+  const pods = ordinalsOf(app)
+  const servers = ordinalsOf(server)
   if (pods.count === 0) return undefined
   if (!perReplica && pods.count > 1)
     return `The app has ${pods.count} replicas and one disk. Run one replica, or use a StatefulSet with volumeClaimTemplates.`
-  const first = perReplica ? pods.first : 0
-  if (servers.first > first)
-    return `The pod ${name}-${first} is missing, because the disk server’s ordinals start at ${servers.first}.`
-  const needed = first + pods.count - servers.first
+
+  // With a disk for each replica, the app's pod N uses the server's pod N. A single disk is on pod 0.
+  const firstNeeded = perReplica ? pods.first : 0
+  if (servers.first > firstNeeded)
+    return `The pod ${name}-${firstNeeded} is missing, because the disk server’s ordinals start at ${servers.first}.`
+  // The server's replicas count from its own first ordinal, even if the app does not use that pod.
+  const needed = firstNeeded + pods.count - servers.first
   if (servers.count >= needed) return undefined
   return `The app needs ${needed} of the disk server’s replicas, and there are ${servers.count}. Run "${kubectl(`scale statefulset/${name} --replicas=${needed}`)}".`
 }

@@ -19,7 +19,7 @@ export const IMAGE_CONFIG = { field: 'the configuration of an image', maxBytes: 
 
 export type PodImages = {
   manifest: Manifest
-  /** Keyed by the image with its digest. An image that neither source knows is left out. */
+  /** Keyed by the image with its digest, or as written if its tag stays unresolved. An image that neither source knows is left out. */
   imageConfigs: Record<string, ImageConfig>
   /** Image as written -> image with its digest, for those that had none. */
   resolved: Map<string, string>
@@ -27,22 +27,23 @@ export type PodImages = {
   tagDigests: Record<string, string>
 }
 
-/** @param added - A container that the manifest's text lacks. */
+/** @param sidecar - The HTTPS sidecar, which the manifest's text lacks. */
 export async function readImages(
   io: Io,
   podYaml: string,
   options: ImageOptions,
-  added?: Pick<HttpsPlan, 'editPod' | 'imageConfigs'>,
+  sidecar?: Pick<HttpsPlan, 'editPod' | 'imageConfigs'>,
 ): Promise<PodImages> {
   const imageConfigs = {
-    ...added?.imageConfigs,
+    ...sidecar?.imageConfigs,
     ...(await readGivenConfigs(io, options.imageConfig ?? [])),
   }
   const givenNames = Object.keys(imageConfigs)
 
   // `prepareRelease` reports the faults of the manifest, all at once.
-  const written = parsePod(podYaml, options.workload, () => {})
-  const pod = added?.editPod(written.pod) ?? written.pod
+  const ignoreFault = (): void => {}
+  const written = parsePod(podYaml, options.workload, ignoreFault)
+  const pod = sidecar?.editPod(written.pod) ?? written.pod
   const manifest = { ...written, pod }
   const containers = listContainers(manifest, options.withHelper)
   const volumePaths = listVolumePaths(manifest)
@@ -52,28 +53,31 @@ export async function readImages(
   for (const image of new Set(containers.map((container) => container.image))) {
     const reference = parseImageReference(image)
     if (reference === undefined) continue
-    // `deploy` appends a digest to the name under which a configuration was given.
+
+    // A configuration given for redis:7 also counts for redis:7@sha256:…, as `deploy` pins it.
     const givenName = [image, tagOf(image) ?? image].find((name) => givenNames.includes(name))
     const givenConfig = givenName === undefined ? undefined : imageConfigs[givenName]
 
     const isTagOnly = reference.digest === undefined
-    const tagged = isTagOnly ? await io.readImage(reference) : undefined
-    const digest = reference.digest ?? tagged?.digest
+    const imageAtTag = isTagOnly ? await io.readImage(reference) : undefined
+    const digest = reference.digest ?? imageAtTag?.digest
     if (digest === undefined) continue
     const pinned = isTagOnly ? `${image}@${digest}` : image
+    // A configuration that was given, or read earlier in this loop, is not read from the registry again.
     const knownConfig = givenConfig ?? imageConfigs[pinned]
 
     // An unresolved tag is refused later, so its layers are not worth a download.
-    if (isTagOnly && options.resolveTags !== true) {
+    const staysUnresolved = isTagOnly && options.resolveTags !== true
+    if (staysUnresolved) {
       tagDigests[image] = digest
-      const config = knownConfig ?? tagged?.config
+      const config = knownConfig ?? imageAtTag?.config
       if (config !== undefined) imageConfigs[image] = config
       continue
     }
 
     if (isTagOnly) resolved.set(image, pinned)
-    const depth = chooseDepth(image, containers, volumePaths)
-    const config = knownConfig ?? (await io.readImage({ ...reference, digest }, depth))?.config
+    const details = chooseLayerDetails(image, containers, volumePaths)
+    const config = knownConfig ?? (await io.readImage({ ...reference, digest }, details))?.config
     if (config !== undefined) imageConfigs[pinned] = config
   }
   return { manifest, imageConfigs, resolved, tagDigests }
@@ -92,7 +96,7 @@ function listContainers({ pod }: Manifest, helperImage: string | undefined): Con
 }
 
 /** What to read from an image's layers. Links and folders matter only to a container with mounts. */
-function chooseDepth(
+function chooseLayerDetails(
   image: string,
   containers: Containers,
   volumePaths: string[],

@@ -94,7 +94,7 @@ export async function applyDecision(
   options: PublishOptions,
   { path, strictness, check }: Context,
 ): Promise<Outcome> {
-  const { content, base } = decision
+  const { content, base: mergeBase } = decision
   checkFits(content)
   checkPublicEnv(content.publicEnv)
 
@@ -104,12 +104,15 @@ export async function applyDecision(
   if (options.dryRun === true) return { status: 'planned', ...plan }
 
   await options.onAccept?.()
-  if (path !== undefined && base) await writeBase(io, path, base.proposed)
-  const unsigned = await send(io, chain, releases, options, (now, sender) => {
+  // Before sending, so that after an interruption the folder recognizes the release on chain as its own.
+  if (path !== undefined && mergeBase) await writeBase(io, path, mergeBase.proposed)
+  const unsigned = await send(io, chain, releases, options, (latestReleases, sender) => {
     // If `send` has read the chain again, the decision may be outdated.
-    const { mustSend, keepPrevious } =
-      now === releases ? decision : decideSending(now, content, options)
-    return releaseSteps(chain, now, {
+    const wasReadAgain = latestReleases !== releases
+    const { mustSend, keepPrevious } = wasReadAgain
+      ? decideSending(latestReleases, content, options)
+      : decision
+    return releaseSteps(chain, latestReleases, {
       sender,
       content,
       delay: options.delay,
@@ -117,6 +120,7 @@ export async function applyDecision(
       keepPrevious,
     })
   })
+  // Another wallet, such as a Safe, must send the transactions, so there is nothing to wait for.
   if (unsigned !== undefined) return { ...unsigned, ...plan }
 
   const result = await waitAndConfirm(io, chain, content, options, check)
@@ -128,22 +132,29 @@ async function presentPlan(
   io: Io,
   chain: AppChain,
   releases: AppReleases,
-  { content, changes: lines, keepPrevious }: Decision,
+  { content, changes: decidedChanges, keepPrevious }: Decision,
   options: PublishOptions,
   strictness: Strictness,
 ): Promise<Required<Pick<Outcome, 'app' | 'changes' | 'missingFlags'>>> {
-  const isForecast = isDisclosed(content) && lines.length > 0
-  const forecast = isForecast ? await forecastChanges(chain, releases, content) : []
-  const { changes, warnings } = applyStrictness([...lines, ...forecast], strictness, options)
+  const needsForecast = isDisclosed(content) && decidedChanges.length > 0
+  const forecast = needsForecast ? await forecastChanges(chain, releases, content) : []
+  const { changes, warnings } = applyStrictness(
+    [...decidedChanges, ...forecast],
+    strictness,
+    options,
+  )
   warnings.push(...checkDelay(releases, content, { delay: options.delay, keepPrevious }))
-  if (options.keepPrevious === undefined && pendingWindow(releases, content) === 0)
+  // The window is the time for which the current release stays valid beside the new one.
+  const inheritsNoWindow =
+    options.keepPrevious === undefined && pendingWindow(releases, content) === 0
+  if (inheritsNoWindow)
     warnings.push('As with the pending release, the current one gets no window.')
 
   const missing = missingFlags(changes, options)
   options.onPlan?.(showValues(changes, missing, io.isUnlogged))
   for (const warning of warnings) warn(options, warning)
 
-  // Only the printed plan names the other settings: scripts compare the lines of `--json`.
+  // `otherSettings` and `shows` are only for the printed plan: scripts compare the changes of `--json`.
   const reported = showValues(changes, missing).map(
     ({ otherSettings: _, shows: _shown, ...change }) => change,
   )
@@ -159,11 +170,13 @@ async function waitAndConfirm(
   check: Context['check'],
 ): Promise<WaitResult | Unsigned> {
   const { timeout, onWait } = options
+  // Without --timeout, the command waits for finality, but not for a timelock.
+  const timelockPatience = timeout ?? 0
   const sentAt = performance.now()
   const result = await waitFor(
     io,
     chain,
-    releaseFinal(chain, content, timeout ?? 0),
+    releaseFinal(chain, content, timelockPatience),
     timeout,
     onWait,
   )
@@ -173,8 +186,8 @@ async function waitAndConfirm(
 
   await check?.(releases)
   const secondsLeft = timeout && timeout - (performance.now() - sentAt) / 1000
-  const unsigned = await send(io, chain, releases, options, async (now) =>
-    confirmSteps(chain, now, content),
+  const unsigned = await send(io, chain, releases, options, async (latestReleases) =>
+    confirmSteps(chain, latestReleases, content),
   )
   return unsigned ?? waitFor(io, chain, releaseFinal(chain, content), secondsLeft, onWait)
 }

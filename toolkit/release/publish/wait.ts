@@ -30,8 +30,8 @@ export type WaitResult = {
   view?: ReleaseView
 }
 
-/** Returns the result, or a sentence on what is still awaited. */
-type Check = (view: ReleaseView, isEarly: boolean) => Promise<WaitResult | string>
+/** A `WaitResult` ends the wait. A string continues it, and tells the user what is still awaited. */
+type Check = (view: ReleaseView, mayProvidersLag: boolean) => Promise<WaitResult | string>
 
 /** Called after each poll that ends no wait. `view` is absent if the providers failed. */
 export type OnWait = (view: ReleaseView | undefined, elapsedSeconds: number) => void
@@ -50,10 +50,10 @@ export async function waitFor(
   const startedAt = performance.now()
   let reported = ''
   for (let poll = 1; ; poll++) {
-    const isEarly = performance.now() - startedAt < CATCH_UP_MS
+    const mayProvidersLag = performance.now() - startedAt < CATCH_UP_MS
     const reading = readView(chain)
     const seen = await reading
-      .then((view) => check(view, isEarly))
+      .then((view) => check(view, mayProvidersLag))
       .catch((error: unknown) => {
         // During the wait, providers may fail or be at different heights.
         if (isEigenxError(error, 'CHAIN_UNAVAILABLE')) return error.shortMessage
@@ -66,38 +66,47 @@ export async function waitFor(
     onWait?.(await reading.catch(() => undefined), (performance.now() - startedAt) / 1000)
     const leftMs = startedAt + 1000 * timeoutSeconds - performance.now()
     if (leftMs <= 0) return { status: 'timeout' }
-    const longestMs = seen === AWAITS_FINALITY || isEarly ? FINALITY_PAUSE_MS : LONGEST_PAUSE_MS
+    const longestMs =
+      seen === AWAITS_FINALITY || mayProvidersLag ? FINALITY_PAUSE_MS : LONGEST_PAUSE_MS
     const pauseMs = exponentialDelayMs(poll, FIRST_PAUSE_MS, longestMs)
     await sleep(Math.min(pauseMs, leftMs), undefined, { signal }).catch(() => undefined)
     if (signal.aborted) return { status: 'interrupted' }
   }
 }
 
-/** @param patienceSeconds - If given, returns at the end of a timelock, or at once if it has longer to run. */
+/**
+ * The check with which `waitFor` waits until the release is current in a final block.
+ * @param patienceSeconds - The longest timelock to wait for. The result is `timelocked` once that timelock
+ * ends, so that the caller can confirm, or at once for a longer one. If absent, no timelock ends the wait.
+ */
 export function releaseFinal(
   chain: AppChain,
   release: ReleaseContent,
   patienceSeconds?: number,
 ): Check {
-  return async (view, isEarly) => {
+  return async (view, mayProvidersLag) => {
     const { pending, current, status, abi, timelock, latest } = view.releases
     const content = publishable(release, abi)
-    if (!isSame(pending ?? current, content)) return explainMissingRelease(view, isEarly)
+    if (!isSame(pending ?? current, content)) return explainMissingRelease(view, mayProvidersLag)
 
+    // `served` is what operators decide now: a final release, or an error.
     const isServed = 'release' in view.served && isSame(view.served.release, content)
     const lock = timelock?.pending
-    // A copy of the current release has done its work once it is pending: it withdraws or closes.
-    const isSettled = pending === undefined || (lock !== undefined && isSame(current, content))
-    if (isSettled) {
+    // A copy of the current release only withdraws an upgrade, or closes the previous release's window.
+    // Under a timelock, it does so while still pending.
+    const isPendingCopy = lock !== undefined && isSame(current, content)
+    const needsNoConfirmation = pending === undefined || isPendingCopy
+    if (needsNoConfirmation) {
       if (isServed) return { status: 'final', view }
-      return status === 'STARTED' ? AWAITS_FINALITY : { status: 'inactive', view }
+      if (status !== 'STARTED') return { status: 'inactive', view }
+      return AWAITS_FINALITY
     }
 
     if (lock !== undefined && patienceSeconds !== undefined) {
       const endsSoon =
         lock.state === 'waiting' && lock.readyAt - latest.timestamp <= patienceSeconds
       // A lagging provider still shows the expired timelock of an earlier attempt.
-      const mayBeStale = lock.state === 'expired' && isEarly
+      const mayBeStale = lock.state === 'expired' && mayProvidersLag
       if (!endsSoon && !mayBeStale) return { status: 'timelocked', view }
     }
     return describeWait(chain, view.releases)
@@ -105,8 +114,8 @@ export function releaseFinal(
 }
 
 /** @throws UsageError if the providers are not the cause. */
-function explainMissingRelease(view: ReleaseView, isEarly: boolean): string {
-  if (isEarly) return 'Not all RPC providers have the release yet.'
+function explainMissingRelease(view: ReleaseView, mayProvidersLag: boolean): string {
+  if (mayProvidersLag) return 'Not all RPC providers have the release yet.'
   if (view.releases.unavailable) return `${view.releases.unavailable.shortMessage}.`
   throw new UsageError('another release has been published meanwhile')
 }

@@ -18,7 +18,7 @@ const REVISION_LABELS: readonly string[] = [
   'controller-revision-hash',
 ]
 /** These own their pods through ReplicaSets. */
-const INDIRECT: readonly string[] = ['Deployment', 'Rollout']
+const REPLICA_SET_OWNERS: readonly string[] = ['Deployment', 'Rollout']
 /** These keep their pods when the template changes. A Job's template cannot change. */
 const NEVER_REPLACING: readonly string[] = ['ReplicaSet', 'ReplicationController', 'Job', 'Pod']
 
@@ -95,10 +95,10 @@ export function owns(expected: Expected, { metadata }: Workload, pod: Pod): bool
   // Controllers adopt the orphans that their selector matches.
   if (owner === undefined) return expected.originOf(pod.metadata.annotations) === 'current'
   if (kind === 'CronJob') return controllerOf(pod).replace(/-\d+$/, '') === `Job/${name}`
-  if (INDIRECT.includes(kind) && revisionOf(pod) === undefined)
+  if (REPLICA_SET_OWNERS.includes(kind) && revisionOf(pod) === undefined)
     return owner.kind === 'ReplicaSet' && owner.name.replace(/-[^-]+$/, '') === name
   const isSameObject =
-    INDIRECT.includes(kind) || !owner.uid || (metadata.uid ?? owner.uid) === owner.uid
+    REPLICA_SET_OWNERS.includes(kind) || !owner.uid || (metadata.uid ?? owner.uid) === owner.uid
   return controllerOf(pod) === `${kind}/${name}` && isSameObject
 }
 
@@ -118,27 +118,25 @@ export function isUpToDate(expected: Expected, workload: Workload, pod: Pod): bo
   return wanted === undefined || actual === undefined || wanted === actual
 }
 
-/**
- * The outdated pods that the controller leaves running.
- * @param isRestUp - Nothing else is left to wait for.
- */
-export function listHeldPods(
+/** Why the controller will not replace outdated pods by itself: one obstacle for each reason. */
+export function listReplacementObstacles(
   expected: Expected,
   workload: Workload,
   outdated: readonly Pod[],
   events: readonly Event[],
-  isRestUp: boolean,
+  areCurrentPodsReady: boolean,
 ): Obstacle[] {
   const { kind, name, kubectl } = expected
   const { spec } = workload
-  const report = (hold: Hold): Obstacle[] => {
+  const toObstacles = (hold: Hold): Obstacle[] => {
     if (hold.pods.length === 0) return []
-    const isLastObstacle = isRestUp && hold.pods.length === outdated.length
+    // If only these pods keep the rollout from its end, waiting longer cannot help.
+    const isLastObstacle = areCurrentPodsReady && hold.pods.length === outdated.length
     return [describeHold(expected, hold, isLastObstacle)]
   }
 
   if (!replacesPods(expected))
-    return report({ pods: outdated, why: `a ${kind} is not rolled out`, patienceSeconds: 0 })
+    return toObstacles({ pods: outdated, why: `a ${kind} is not rolled out`, patienceSeconds: 0 })
 
   if (spec.paused && (outdated.length > 0 || !readGoal(expected, workload).isUpdated)) {
     const text = `${kind} ${name} is paused, so Kubernetes does not replace its pods.`
@@ -147,17 +145,17 @@ export function listHeldPods(
   }
 
   if (spec.updateStrategy?.type === 'OnDelete')
-    return report({ pods: outdated, why: `${kind} ${name} has the update strategy OnDelete` })
+    return toObstacles({ pods: outdated, why: `${kind} ${name} has the update strategy OnDelete` })
 
   if (kind !== 'StatefulSet') return []
-  return listStatefulSetHolds(name, workload, outdated, events).flatMap(report)
+  return listStatefulSetHolds(name, workload, outdated, events).flatMap(toObstacles)
 }
 
 /** Outdated pods that the controller keeps for the same reason. */
 type Hold = {
   pods: readonly Pod[]
   why: string
-  /** Default: for as long as anything else is left to wait for. */
+  /** How long `deploy` waits before it gives up. Default: until nothing else is left to wait for. */
   patienceSeconds?: number
   /** Default: to delete the pods. */
   remedy?: string
@@ -169,6 +167,7 @@ function listStatefulSetHolds(
   outdated: readonly Pod[],
   events: readonly Event[],
 ): Hold[] {
+  // A pod's name ends with its ordinal. With the partition 2, app-0 and app-1 are not updated.
   const partition = spec.updateStrategy?.rollingUpdate?.partition ?? 0
   const firstUpdated = (spec.ordinals?.start ?? 0) + partition
   const isBelowPartition = (pod: Pod): boolean =>
@@ -176,10 +175,10 @@ function listStatefulSetHolds(
 
   const unready = outdated.filter((pod) => !isBelowPartition(pod) && !isReady(pod))
   const failing = unready.filter((pod) => listPodObstacles(pod, events).length > 0)
-  // A readiness gate reports no cause.
+  // Without a failing pod, suspect those that run but are unready: a readiness gate reports no cause.
   const stuck = failing.length > 0 ? failing : unready.filter(hasRunningContainer)
   // With Parallel, the controller replaces some pods that are not ready, depending on maxUnavailable.
-  const isCertain = spec.podManagementPolicy !== 'Parallel' && failing.length > 0
+  const isSurelyStuck = spec.podManagementPolicy !== 'Parallel' && failing.length > 0
 
   return [
     {
@@ -190,7 +189,7 @@ function listStatefulSetHolds(
     {
       pods: stuck,
       why: 'a StatefulSet waits until its pods are ready',
-      patienceSeconds: isCertain ? STUCK_SECONDS : RETRY_SECONDS,
+      patienceSeconds: isSurelyStuck ? STUCK_SECONDS : RETRY_SECONDS,
     },
   ]
 }
@@ -220,16 +219,16 @@ export function listNames(names: readonly string[]): string {
 /**
  * What the controller itself reports.
  * @param lacksPods - Warnings outlive their cause, so they count only while a pod is missing.
- * @param createdAt - When the controller last created a pod, which ended the cause of earlier warnings.
- * @param isMoving - A pod is starting or ending. Under a quota, the next pod fits only after that.
+ * @param lastPodCreatedAt - When the controller last created a pod, which ended the cause of earlier warnings.
+ * @param isPodStartingOrEnding - Under a quota, the next pod fits only after that.
  */
 export function listControllerObstacles(
   expected: Expected,
   workload: Workload,
   events: readonly Event[],
   lacksPods: boolean,
-  createdAt = 0,
-  isMoving = false,
+  lastPodCreatedAt = 0,
+  isPodStartingOrEnding = false,
 ): Obstacle[] {
   const { kind, name, kubectl } = expected
   const { spec, status } = workload
@@ -242,7 +241,8 @@ export function listControllerObstacles(
   const failed = kind === 'Job' ? hasCondition(workload, 'Failed', 'FailureTarget') : undefined
   if (failed !== undefined) {
     const next = `Correct the cause, run "${kubectl(`delete job ${name}`)}", and deploy again.`
-    return [{ ...describeFailure(expected, failed, 0), next }]
+    const patienceSeconds = 0
+    return [{ ...describeFailure(expected, failed, patienceSeconds), next }]
   }
 
   if (!lacksPods) return []
@@ -256,8 +256,9 @@ export function listControllerObstacles(
     return [{ id: 'scaled down', text, next: OTHER_MANAGER, patienceSeconds: 0 }]
   }
 
-  return listCreationFailures(expected, workload, events, createdAt).map((failure) =>
-    isMoving
+  // A deferred failure has its own id, so that its time does not count towards RETRY_SECONDS later.
+  return listCreationFailures(expected, workload, events, lastPodCreatedAt).map((failure) =>
+    isPodStartingOrEnding
       ? { ...describeFailure(expected, failure, UNTIL_TIMEOUT), id: `deferred ${failure.reason}` }
       : describeFailure(expected, failure, RETRY_SECONDS),
   )
@@ -270,14 +271,16 @@ function listCreationFailures(
   { kind, name }: Expected,
   workload: Workload,
   events: readonly Event[],
-  createdAt: number,
+  lastPodCreatedAt: number,
 ): Failure[] {
   const condition = hasCondition(workload, 'ReplicaFailure')
   if (condition !== undefined) return [condition]
 
-  const since = Math.max(changedAtOf(workload), createdAt + 1)
+  // `+ 1` leaves out an event with the same timestamp as the last pod. An event without a time counts.
+  const since = Math.max(changedAtOf(workload), lastPodCreatedAt + 1)
   const recent = events.filter(({ involvedObject: object, reason, time = since }) => {
-    const isOwn = INDIRECT.includes(kind)
+    // A ReplicaSet is named after its owner, with a hash: app-5d4f8c.
+    const isOwn = REPLICA_SET_OWNERS.includes(kind)
       ? object.kind === 'ReplicaSet' && object.name.replace(/-[^-]+$/, '') === name
       : object.kind === kind && object.name === name
     return isOwn && reason === 'FailedCreate' && time >= since

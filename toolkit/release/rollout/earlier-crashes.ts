@@ -15,7 +15,7 @@ export type AppliedChange = {
   /** Unix milliseconds. An older pod may have crashed for the very reason that the change removes. */
   appliedAt: number
   /** Present if a claim was smaller than its request, in which case a new pod can crash too early as well. */
-  isExpanding?: (() => Promise<boolean>) | undefined
+  readIsExpanding?: (() => Promise<boolean>) | undefined
 }
 
 export type IsEarlierCrash = (pod: Pod, obstacle: Obstacle) => boolean
@@ -26,7 +26,7 @@ type EarlierCrashes = {
   has: IsEarlierCrash
 }
 
-export function trackEarlierCrashes({ appliedAt, isExpanding }: AppliedChange): EarlierCrashes {
+export function trackEarlierCrashes({ appliedAt, readIsExpanding }: AppliedChange): EarlierCrashes {
   const lastAttempts = new Map<string, number>()
   const keyOf = (pod: Pod, { container }: Obstacle): string => `${idOf(pod)}/${container}`
   let inEffectAt: number | undefined
@@ -35,7 +35,7 @@ export function trackEarlierCrashes({ appliedAt, isExpanding }: AppliedChange): 
       inEffectAt = isPending ? nowSeconds + GROWTH_SECONDS : (inEffectAt ?? nowSeconds)
       if (nowSeconds > inEffectAt) return
       for (const pod of pods)
-        if (isExpanding !== undefined || pod.metadata.creationTimestamp < appliedAt)
+        if (readIsExpanding !== undefined || pod.metadata.creationTimestamp < appliedAt)
           for (const one of listPodObstacles(pod, []))
             if (one.failedAttempt !== undefined)
               lastAttempts.set(keyOf(pod, one), one.failedAttempt)

@@ -146,7 +146,8 @@ export function latestOfEachReason(events: readonly Event[]): Event[] {
 /** @returns `undefined` for a container that is neither down nor in a crash loop. */
 function describeContainer(pod: Pod, container: ContainerStatus): Obstacle | undefined {
   const { name, state, restartCount = 0 } = container
-  const isDown = isStuck(container) || Boolean(state.terminated?.exitCode)
+  const hasExitedWithError = Boolean(state.terminated?.exitCode)
+  const isDown = isStuck(container) || hasExitedWithError
   // Between two attempts of a crash loop, the container is up, or has ended without an error.
   const mayBeLooping = wasRestarted(container) && !isFinished(pod)
   if (!isDown && !mayBeLooping) return undefined
@@ -156,10 +157,11 @@ function describeContainer(pod: Pod, container: ContainerStatus): Obstacle | und
   // The guest goes on pulling a large image after Kata's timeout, and a later attempt starts it.
   const isSlowStart = hasTimedOut && !isPullFailure
   const awaitsRetry = isDown && !isFinished(pod)
+  // Obstacles with one cause are shown once, so both kinds of pull failure share a cause.
   const cause = isPullFailure ? 'pull' : `${exit?.exitCode} ${causeOf(detail)}`
 
   const obstacle: Obstacle = {
-    // The time of a slow pull does not count against the container's first crash.
+    // Patience is counted for each id. With two ids, a slow start does not use up that of a later crash.
     id: `${idOf(pod)}/container/${name}/${isSlowStart ? 'slow' : 'down'}`,
     container: name,
     cause: `${name} ${cause}`,
@@ -173,6 +175,7 @@ function describeContainer(pod: Pod, container: ContainerStatus): Obstacle | und
   return obstacle
 }
 
+/** The container waits for another reason than a normal start. */
 const isStuck = ({ state: { waiting } }: ContainerStatus): boolean =>
   waiting !== undefined && !STARTING.includes(waiting.reason)
 
@@ -201,12 +204,15 @@ function diagnose(container: ContainerStatus): Diagnosis {
   const reason = waiting?.reason ?? (running ? 'restarted' : exit?.reason) ?? ''
 
   if (exit) {
-    const killed = exit.reason === 'OOMKilled' && reason !== exit.reason ? ' (OOMKilled)' : ''
+    const reasonHidesOom = exit.reason === 'OOMKilled' && reason !== 'OOMKilled'
+    const killed = reasonHidesOom ? ' (OOMKilled)' : ''
     const detail = `exit code ${exit.exitCode}${killed} ${exit.message}`
+    // With StartError, the runtime failed before the program ran.
     const hasCrashed = exit.reason !== 'StartError'
     return { exit, reason, detail, hasTimedOut: !hasCrashed && TIMED_OUT.test(detail), hasCrashed }
   }
 
+  // No exit explains the state, so only the waiting message and the restart count are left.
   const attempt = (container.restartCount ?? 0) + 1
   const detail = waiting?.message || (wasRestarted(container) ? `attempt ${attempt}` : '')
   const hasTimedOut = TIMED_OUT.test(detail)

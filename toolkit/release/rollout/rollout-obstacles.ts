@@ -2,7 +2,7 @@
 import {
   controllerOf,
   listControllerObstacles,
-  listHeldPods,
+  listReplacementObstacles,
   listNames,
   owns,
   replacesPods,
@@ -76,7 +76,7 @@ function withLogCommand(
 
 function listWorkloadObstacles(
   { expected, workload, pods, events, upSecondsOf }: RolloutFacts,
-  { goal, current, outdated, failed, running, hasEnded, isRestUp }: RolloutProgress,
+  { goal, current, outdated, failed, running, hasEnded, areCurrentPodsReady }: RolloutProgress,
 ): Obstacle[] {
   const isStarting = (pod: Pod): boolean =>
     !isReady(pod) || upSecondsOf(pod) < (workload.spec.minReadySeconds ?? 0)
@@ -84,10 +84,17 @@ function listWorkloadObstacles(
     isTerminating(pod) && !isFinished(pod) && owns(expected, workload, pod)
   const lacksPods = !hasEnded && (running.length < goal.pods || !goal.isUpdated)
   const createdAt = current[0]?.metadata.creationTimestamp
-  const isMoving = running.some(isStarting) || pods.some(isEnding)
+  const isPodStartingOrEnding = running.some(isStarting) || pods.some(isEnding)
   return [
-    ...listHeldPods(expected, workload, outdated, events, isRestUp),
-    ...listControllerObstacles(expected, workload, events, lacksPods, createdAt, isMoving),
+    ...listReplacementObstacles(expected, workload, outdated, events, areCurrentPodsReady),
+    ...listControllerObstacles(
+      expected,
+      workload,
+      events,
+      lacksPods,
+      createdAt,
+      isPodStartingOrEnding,
+    ),
     ...(expected.kind === 'Pod' && failed.length > 0 ? [describeFailedPod(expected)] : []),
   ]
 }

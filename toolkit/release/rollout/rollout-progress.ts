@@ -37,7 +37,7 @@ export type RolloutProgress = SortedPods & {
   /** A Job or a Pod has succeeded. */
   hasEnded: boolean
   /** No pod that exists is still starting. */
-  isRestUp: boolean
+  areCurrentPodsReady: boolean
   /** Every wanted pod is ready. */
   isUp: boolean
   /** Every wanted pod has stayed up. */
@@ -56,8 +56,8 @@ export function readProgress(facts: RolloutFacts): RolloutProgress {
   const hasEnded = goal.isComplete || (expected.kind === 'Pod' && pods.current.some(hasSucceeded))
   const upSeconds = Math.max(UP_SECONDS, workload.spec.minReadySeconds ?? 0)
   const unsettled = running.filter((pod) => upSecondsOf(pod) < upSeconds)
-  const isRestUp = goal.isObserved && ready.length === running.length
-  const isUp = hasEnded || (isRestUp && goal.isUpdated && ready.length >= goal.pods)
+  const areCurrentPodsReady = goal.isObserved && ready.length === running.length
+  const isUp = hasEnded || (areCurrentPodsReady && goal.isUpdated && ready.length >= goal.pods)
   const started = listStarts(facts, pods, hasEnded)
   return {
     ...pods,
@@ -67,7 +67,7 @@ export function readProgress(facts: RolloutFacts): RolloutProgress {
     unsettled,
     upSeconds,
     hasEnded,
-    isRestUp,
+    areCurrentPodsReady,
     isUp,
     isStable: hasEnded || (isUp && unsettled.length === 0),
     hasGuest: started.length > 0,
@@ -133,13 +133,16 @@ function classifyPod(facts: RolloutFacts, pod: Pod): keyof SortedPods | undefine
   const { expected, workload } = facts
   const origin = expected.originOf(pod.metadata.annotations)
   const isOwn = owns(expected, workload, pod)
-  if (!isOwn && origin !== 'earlier') return undefined
+  const isStray = !isOwn && origin === 'earlier'
+  if (!isOwn && !isStray) return undefined
 
-  const isCurrent = isOwn && isUpToDate(expected, workload, pod)
-  if (isFinished(pod)) return isCurrent ? classifyFinishedPod(facts, pod) : undefined
+  // `origin` compares only the release. To be up to date, a pod also needs the applied template.
+  const isOwnAndUpToDate = isOwn && isUpToDate(expected, workload, pod)
+  if (isFinished(pod)) return isOwnAndUpToDate ? classifyFinishedPod(facts, pod) : undefined
+  // The rollout waits for a terminating pod only if that pod still runs another release.
   if (isTerminating(pod)) return origin === 'current' ? undefined : 'leaving'
-  if (!isOwn) return 'strays'
-  return isCurrent ? 'current' : 'outdated'
+  if (isStray) return 'strays'
+  return isOwnAndUpToDate ? 'current' : 'outdated'
 }
 
 /** A finished pod is the result of a Job or a Pod. With other kinds, only a new failure counts. */

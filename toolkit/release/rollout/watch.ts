@@ -12,6 +12,7 @@ import type { PodOutcome } from './target.ts'
 import { listServerObstacles } from './volume.ts'
 
 const POLL_SECONDS = 1.5
+const MIN_PAUSE_SECONDS = POLL_SECONDS / 3
 const MAX_REASONS = 6
 const MAX_NOTICES = 32
 const NEXT_STEP =
@@ -24,8 +25,8 @@ export type Observation = ClusterState | RolloutVerdict
 export type WatchDeps = {
   expected: Expected
   change: AppliedChange
-  /** @param isWide - With all pods of the namespace, which may be many. */
-  observe: (isWide: boolean) => Promise<Observation>
+  /** @param isWholeNamespace - With all pods of the namespace, which may be many. */
+  observe: (isWholeNamespace: boolean) => Promise<Observation>
   readRecords: () => Promise<KeyRecords | NoRecords>
   /** Monotonic. */
   seconds: () => number
@@ -50,57 +51,63 @@ export async function watchRollout(
   const uptimes = trackUptimes(deps.now)
   const crashes = trackEarlierCrashes(deps.change)
   const obstacleAges = createAges()
-  const records = pollRecords(deps.readRecords, seconds)
+  // The operators' records of which key requests they granted or refused.
+  const keyRecords = pollRecords(deps.readRecords, seconds)
   const notices = createNotices(deps.onObstacle)
 
   const isOverdue = ({ id, patienceSeconds }: Obstacle): boolean =>
     obstacleAges.of(id) >= patienceSeconds
   const endsWatch = (verdict: RolloutVerdict, elapsed: number): boolean =>
     isSuccess(verdict) ||
-    isLate(verdict, elapsed - timeoutSeconds) ||
+    elapsed - timeoutSeconds >= graceSecondsOf(verdict) ||
     verdict.obstacles.some(isOverdue)
 
   /** Adds an observation to the history of pods and obstacles, and decides on it. */
   async function judge(
     seen: Observation,
     elapsed: number,
-    isPending: boolean,
+    awaitsVolume: boolean,
   ): Promise<RolloutVerdict> {
-    if (isClusterState(seen)) crashes.update(elapsed, seen.pods, isPending)
-    const hasNewStart = isClusterState(seen) && uptimes.update(elapsed, seen)
-    if (hasNewStart) records.expire()
+    let hasPodStarted = false
+    if (isClusterState(seen)) {
+      crashes.update(elapsed, seen.pods, awaitsVolume)
+      hasPodStarted = uptimes.update(elapsed, seen)
+    }
+    if (hasPodStarted) keyRecords.expire()
 
     const history = { upSecondsOf: uptimes.of, isEarlierCrash: crashes.has }
     const decide = (known: KeyRecords | NoRecords): RolloutVerdict =>
       isClusterState(seen) ? decideRollout({ ...seen, expected, records: known, ...history }) : seen
-    let verdict = decide(records.latest())
+    let verdict = decide(keyRecords.latest())
 
-    // Records from before this state of the cluster can prove a grant, but not the lack of one.
+    // The cached records may lack a recent grant. So query the operators again before
+    // reporting a missing key, or ending with anything less than `deployed`.
     const newlyLacksKey =
-      verdict.status === 'no-key' && (hasNewStart || verdict.obstacles.some(notices.isNew))
-    if (verdict.status !== 'deployed' && (endsWatch(verdict, elapsed) || newlyLacksKey))
-      verdict = decide(await records.readAnew())
+      verdict.status === 'no-key' && (hasPodStarted || verdict.obstacles.some(notices.isNew))
+    const wouldEndUndeployed = verdict.status !== 'deployed' && endsWatch(verdict, elapsed)
+    if (newlyLacksKey || wouldEndUndeployed) verdict = decide(await keyRecords.readAnew())
 
+    const initialAge = 0
     obstacleAges.update(
       elapsed,
-      verdict.obstacles.map(({ id }) => [id, 0]),
+      verdict.obstacles.map(({ id }) => [id, initialAge]),
     )
     return verdict
   }
 
-  let isWide = false
+  let isWholeNamespace = false
   while (!signal.aborted) {
     const polledAt = seconds()
-    records.refresh()
-    const seen = await deps.observe(isWide)
-    const isPending = isClusterState(seen) && (await isChangePending(deps, seen))
+    keyRecords.refresh() // In the background.
+    const seen = await deps.observe(isWholeNamespace)
+    const awaitsVolume = isClusterState(seen) && (await isVolumePending(deps, seen))
     if (signal.aborted) break
 
     const elapsed = seconds() - startedAt
-    const verdict = await judge(seen, elapsed, isPending)
+    const verdict = await judge(seen, elapsed, awaitsVolume)
     // Success needs a look at the whole namespace, where pods of an earlier release may still run.
-    if (isSuccess(verdict) && !isWide) {
-      isWide = true
+    if (isSuccess(verdict) && !isWholeNamespace) {
+      isWholeNamespace = true
       continue
     }
     if (endsWatch(verdict, elapsed)) {
@@ -110,7 +117,7 @@ export async function watchRollout(
 
     for (const obstacle of verdict.obstacles) notices.showOnce(obstacle)
     deps.onProgress(elapsed, verdict.summary)
-    await deps.sleep(Math.max(POLL_SECONDS / 3, polledAt + POLL_SECONDS - seconds()))
+    await deps.sleep(Math.max(MIN_PAUSE_SECONDS, polledAt + POLL_SECONDS - seconds()))
   }
   return { status: 'interrupted', reasons: [], pods: [] }
 }
@@ -136,19 +143,20 @@ function createNotices(show: (line: string) => void): Notices {
   }
 }
 
-async function isChangePending(
+async function isVolumePending(
   { expected, change }: WatchDeps,
   { disk, workload, events }: ClusterState,
 ): Promise<boolean> {
   if (disk && listServerObstacles({ expected, workload, events }, disk).length > 0) return true
-  return (await change.isExpanding?.()) === true
+  return (await change.readIsExpanding?.()) === true
 }
 
 const isSuccess = ({ status }: RolloutVerdict): boolean =>
   status === 'deployed' || status === 'applied'
 
-const isLate = ({ settlesWithinSeconds: more }: RolloutVerdict, sinceTimeout: number): boolean =>
-  sinceTimeout >= (more === undefined ? 0 : more + 2 * POLL_SECONDS)
+/** After the timeout, pods that are up get the time to stay up, and two polls in which to see that. */
+const graceSecondsOf = ({ settlesWithinSeconds }: RolloutVerdict): number =>
+  settlesWithinSeconds === undefined ? 0 : settlesWithinSeconds + 2 * POLL_SECONDS
 
 /** The state, each cause once, the next step, and how to read the log of a container that crashed. */
 function explain(verdict: RolloutVerdict, isOverdue: (obstacle: Obstacle) => boolean): string[] {
@@ -156,6 +164,8 @@ function explain(verdict: RolloutVerdict, isOverdue: (obstacle: Obstacle) => boo
   if (status === 'deployed') return []
   if (status === 'applied')
     return [summary, ...obstacles.slice(-MAX_REASONS).map(({ text }) => text)]
+
+  // Overdue obstacles ended the wait. They go last, so that they are kept and their advice wins.
   const ordered = [
     ...obstacles.filter((obstacle) => !isOverdue(obstacle)),
     ...obstacles.filter(isOverdue),

@@ -53,7 +53,7 @@ async function follow(course: Course) {
       expected: { kind: 'StatefulSet', name: 'web', originOf: () => 'current', kubectl: String },
       change: {
         appliedAt,
-        isExpanding: expandedAt === undefined ? undefined : async () => seconds < expandedAt,
+        readIsExpanding: expandedAt === undefined ? undefined : async () => seconds < expandedAt,
       },
       observe,
       readRecords: async () => ({ unavailable: 'of --no-probe' }),
