@@ -8,8 +8,8 @@ import {
   createHistoryProbe,
   describeGap,
   type HistoryGap,
-  USE_ARCHIVE,
   rethrowUnlessPruned,
+  USE_ARCHIVE,
 } from '../chain/history.ts'
 import { loadKmsConfig } from '../config/load.ts'
 import type { KmsConfig } from '../config/operator-toml.ts'

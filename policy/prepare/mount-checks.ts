@@ -3,10 +3,10 @@ import { finding, quote } from '../findings.ts'
 import { type PinnedMount, pathInContainer } from '../guard-table.ts'
 import { HOSTS_FILE } from '../hosts.ts'
 import {
+  createInsideTest,
   findCovered,
   findMisnested,
   findReplaceable,
-  createInsideTest,
   isUnmountable,
   isWithin,
   type Links,

@@ -1,8 +1,8 @@
 import fc from 'fast-check'
 import { expect } from 'vitest'
 import {
-  findMisnested,
   createInsideTest,
+  findMisnested,
   type Links,
   USUAL_LINKS,
 } from '../../policy/mount-path.ts'

@@ -2,8 +2,8 @@
 import {
   controllerOf,
   listControllerObstacles,
-  listReplacementObstacles,
   listNames,
+  listReplacementObstacles,
   owns,
   replacesPods,
   revisionOf,
