@@ -77,7 +77,7 @@ type TenantState = DelegationTenant & {
   seen: LruMap<string, true>
   limiter: RateLimiter
 }
-type KeyVersion = ReturnType<KeyService['at']>
+type ServedVersion = ReturnType<KeyService['at']>
 /** `isSealed`: the partial decryption is encrypted to the reader, even in a manager's session. */
 type AuthorizedRequest = { point: Uint8Array; recipient: RsaPublicKey; isSealed: boolean }
 /** The verdict on one request of a batch. */
@@ -186,7 +186,11 @@ async function authorizeEach(
 /** Each partial decryption is sealed to its reader, or joins the batch for the session's manager. */
 async function buildResponse(
   verdicts: readonly Verdict[],
-  { operator, key, session }: { operator: Address; key: KeyVersion; session: Session | undefined },
+  {
+    operator,
+    key,
+    session,
+  }: { operator: Address; key: ServedVersion; session: Session | undefined },
   body: Uint8Array,
 ): Promise<DelegateResponse> {
   const publicShare = publicShareOf(publicSharesOf(key.output), operator)
