@@ -88,7 +88,7 @@ export function readManifest(
   refuse?: Refuse,
 ): Manifest {
   const { object, title, template, path, namespace, isIndexed } = chosen
-  const lineOf = (refusalPath: string) => findLine(documents[object.document], path, refusalPath)
+  const lineOf = (refusalPath: string) => findLine(documents[object.document], chosen, refusalPath)
   const values = documents.map(({ value }) => value)
 
   return {
@@ -118,19 +118,16 @@ function mayBeInNamespace({ value }: ManifestObject, namespace: unknown): boolea
 /** @param refusalPath - Begins with `spec`, or with the name of a container of either list. */
 function findLine(
   document: YamlDocument | undefined,
-  templatePath: readonly string[],
+  { template, path: templatePath }: Workload,
   refusalPath: string,
 ): number {
   const steps = refusalPath.split(/[.[\]]+/)
   const lineAt = (path: string[]): number => document?.lineOf([...templatePath, ...path]) ?? 1
   if (steps[0] === 'spec') return lineAt(steps)
 
-  // The list that has the container gives a line inside it, and the other list only its own first
-  // line. The later line is taken.
-  return Math.max(
-    lineAt(['spec', 'containers', ...steps]),
-    lineAt(['spec', 'initContainers', ...steps]),
-  )
+  const initContainers = [asRecord(template.spec).initContainers].flat()
+  const isInitContainer = initContainers.some((container) => asRecord(container).name === steps[0])
+  return lineAt(['spec', isInitContainer ? 'initContainers' : 'containers', ...steps])
 }
 
 function createWriter(
