@@ -99,8 +99,10 @@ function overdueOf(world: World, sim: SimNode): Record<'replaced' | 'forbidden',
   })
   const keeps = ({ epoch, id }: (typeof stored)[number]) => `keeps a share of epoch ${epoch}, ${id}`
   const named = (left: string) => `${addressOf(sim)} ${left}`
+  // Confirmations are not stored, so each process of a node gets its own time to collect them.
+  const namedWithProcess = (left: string) => `${named(left)} (process ${sim.restarts})`
   return {
-    replaced: [...kept.map(keeps), ...inMemory].map(named),
+    replaced: [...kept.map(keeps), ...inMemory].map(namedWithProcess),
     forbidden: [
       ...lost.map(keeps),
       ...(kept.length > most ? ['keeps too many replaced shares'] : []),
