@@ -72,8 +72,12 @@ export type ContainerContext = {
   tagDigest: string | undefined
   /** The container must not be able to open the guest's TPM. */
   guardsTpm: boolean
+  /** Records a problem and returns, so that one error can list them all. */
   refuse: Refuse
 }
+
+/** A refused image has an empty digest, and gets no second refusal for an unknown command or user. */
+type ResolvedImage = { reference: string; digest: string; isRefused: boolean }
 
 export function makeContainer(
   manifest: Manifest,
@@ -83,10 +87,7 @@ export function makeContainer(
   const { pod } = manifest
   const { name } = container
   const image = resolveImage(container, tagDigest, refuse)
-  const hasDigest = image.digest !== ''
-  // A variable without a name, or PATH without a value.
-  const hasMalformedVariable = config?.env?.some((item) => item.startsWith('=') || item === 'PATH')
-  if (hasMalformedVariable) refuse('image-variable', `${name}.image`)
+  checkImageVariables(name, config, refuse)
 
   const environment = makeEnvironment(manifest, container, config?.env ?? [], refuse)
   const { fixed, restated } = environment
@@ -94,15 +95,13 @@ export function makeContainer(
   const deployedEnv = [...(container.env ?? []), ...restated]
 
   const args = makeArgs(container, environment.expand, config)
-  // An image without a digest was not read and is already refused, which explains a missing command.
-  if (args.length === 0 && hasDigest) refuse('no-command', `${name}.command`)
+  if (args.length === 0 && !image.isRefused) refuse('no-command', `${name}.command`)
+  // After `makeArgs`: `environment` has now seen which variables the command refers to.
   const variableFields = describeVariables(environment, args)
   const exec = listExecCommands({ ...container, env: deployedEnv }, refuse)
   refuseNonText(name, [...args, ...exec.flat()], fixed, refuse)
 
-  // Likewise, an unread image gets no second refusal for its unknown user.
-  const isImageUnread = config === undefined && !hasDigest
-  const user = resolveUser(pod, container, config ?? {}, isImageUnread ? () => {} : refuse)
+  const user = findUser(pod, container, image, { config, refuse })
   const capabilities = planCapabilities(container, guardsTpm, refuse)
   // The deployed manifest states these, so that the node sends what the policy expects.
   const addedSecurity = {
@@ -148,7 +147,27 @@ export function makeContainer(
   }
 }
 
-/** The fields of policy_data about variables. Call it after the command has been expanded. */
+/** Refuses a variable without a name, and PATH without a value. */
+function checkImageVariables(
+  container: string,
+  config: ImageConfig | undefined,
+  refuse: Refuse,
+): void {
+  const isMalformed = (variable: string) => variable.startsWith('=') || variable === 'PATH'
+  if (config?.env?.some(isMalformed)) refuse('image-variable', `${container}.image`)
+}
+
+function findUser(
+  pod: Pod,
+  container: PodContainer,
+  image: ResolvedImage,
+  { config, refuse }: Pick<ContainerContext, 'config' | 'refuse'>,
+): ContainerUser {
+  if (config !== undefined) return resolveUser(pod, container, config, refuse)
+  return resolveUser(pod, container, {}, image.isRefused ? () => {} : refuse)
+}
+
+/** The fields of policy_data about variables. */
 function describeVariables(environment: Environment, args: readonly string[]): JsonObject {
   const { fixed, open, overridden } = environment
   const bootValues = environment.bootValues(args)
@@ -211,19 +230,19 @@ function findStage(pod: Pod, container: PodContainer): (typeof STAGES)[number] {
   return container.restartPolicy === 'Always' ? 'sidecar' : 'init'
 }
 
-/** @returns An empty digest after a refusal. */
 function resolveImage(
   { name, image }: PodContainer,
   tagDigest: string | undefined,
   refuse: Refuse,
-): { reference: string; digest: string } {
+): ResolvedImage {
   const path = `${name}.image`
   const { digest = '' } = parseImageReference(image) ?? {}
-  if (isSha256Digest(digest)) return { reference: `${repositoryOf(image)}@${digest}`, digest }
+  if (isSha256Digest(digest))
+    return { reference: `${repositoryOf(image)}@${digest}`, digest, isRefused: false }
   if (repositoryOf(image) === '') refuse('image-malformed', path, quote(image))
   else if (tagDigest === undefined) refuse('image-without-digest', path, quote(image))
   else refuse('image-mutable', path, `${image}@${tagDigest}`)
-  return { reference: image, digest: '' }
+  return { reference: image, digest: '', isRefused: true }
 }
 
 /**

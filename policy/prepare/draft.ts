@@ -49,7 +49,8 @@ export type Draft = {
 
 export function draftRelease(parsed: Manifest, input: ToolkitInput, refuse: Refuse): Draft {
   const rewritten = rewritePod(parsed, input, refuse)
-  const { pod, volume, containers, app, hasGuardedStart } = rewritten
+  const { pod, volume, containers, app, guard } = rewritten
+  const hasGuardedStart = guard.request === 'marker'
   const guest = planGuest(parsed, rewritten, input, refuse)
   const { files, sealed, volumes } = guest
   const deployed = new Map(containers.map((item) => [item.name, item.deployed]))
@@ -97,8 +98,8 @@ function planGuest(
   input: ToolkitInput,
   refuse: Refuse,
 ): GuestPlan {
-  const { pod, configOf, volume, guardTable, start, containers, hasSidecar, hasGuardedStart } =
-    rewritten
+  const { pod, configOf, volume, guard, markerPlan, containers, hasSidecar } = rewritten
+  const hasGuardedStart = guard.request === 'marker'
   const sealed = containers.flatMap(({ name, env }) =>
     Object.entries(env).flatMap(([variable, value]) =>
       isSealed(value) ? [{ path: `${name}.env.${variable}`, value }] : [],
@@ -125,18 +126,18 @@ function planGuest(
 
   const hosts = hasGuardedStart && input.pinHosts === true ? describeHosts(pod, refuse) : ''
   const volumes = planVolumes(
-    { ...parsed, pod: start?.pod ?? pod },
+    { ...parsed, pod: markerPlan?.pod ?? pod },
     configOf,
     opensSealed,
     refuse,
-    start?.pin,
+    markerPlan?.pin,
     hosts !== '',
   )
-  const guarded = start?.tableOf(volumes.pod)
+  const guarded = markerPlan?.tableOf(volumes.pod)
   const ports = planPorts({ ...parsed, pod }, input, configOf, refuse)
   const tables = [
     table?.toml,
-    guardTable,
+    guard.toml,
     ports.toml,
     planHelperAccess(rewritten, volumes, input, refuse),
     hosts,
@@ -150,11 +151,12 @@ function planGuest(
 type HostPermissions = { imageCount: number; allowsReading: boolean; allowsSwap: boolean }
 
 function listFindings(
-  { pod, containers, unmarked, hasSidecar, usesGuardDevice, hasGuardedStart }: RewrittenPod,
+  { pod, containers, unmarked, hasSidecar, guard }: RewrittenPod,
   { files, volumes, ports, volumeFindings, guarded, hasCredentials }: GuestPlan,
   input: ToolkitInput,
   { imageCount, allowsReading, allowsSwap }: HostPermissions,
 ): Finding[] {
+  const hasGuardedStart = guard.request === 'marker'
   const unpinnedMounts = (name: string): PolicyMount[] =>
     (volumes.mounts.get(name) ?? []).filter(
       ({ destination }) =>
@@ -163,7 +165,7 @@ function listFindings(
   return [
     ...containers.flatMap((container) => container.findings),
     ...containers.flatMap((container) =>
-      checkSealedVariables(pod, container, usesGuardDevice, hasGuardedStart),
+      checkSealedVariables(pod, container, guard.request === 'device', hasGuardedStart),
     ),
     ...(allowsReading ? [] : [reportDeniedLogs(pod, hasSidecar, hasGuardedStart)]),
     ...ports.findings,

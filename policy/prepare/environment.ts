@@ -3,6 +3,10 @@
  * ConfigMaps, then the manifest's own, each with the references in it expanded. Sources: Kubernetes
  * `pkg/kubelet/kubelet_pods.go` (makeEnvironmentVariables), `pkg/kubelet/container/helpers.go` and
  * `third_party/forked/golang/expansion`; containerd's CRI plugin for PATH.
+ *
+ * A variable is either fixed (its text is known now) or a boot value (the cluster fills it at boot, so
+ * the policy leaves it `open` and checks only its shape). A hole is a reference to a boot value, which
+ * stays in the text: `http://$(POD_IP)` has one hole. `refuse` may record a problem and return.
  * @module
  */
 
@@ -53,10 +57,7 @@ export type Environment = {
   otherShapes: () => Readonly<Record<string, VariableShape>>
 }
 
-/**
- * A boot value is a variable that the cluster fills at boot. A hole is a reference to one, which stays
- * in the text: `http://$(POD_IP)` has one hole. `placeholders` counts the text's `${sealed.NAME}`.
- */
+/** `placeholders` counts the text's `${sealed.NAME}`. */
 type Value = { text: string; holes: number; placeholders: number }
 type Variable = Value | ClusterValue
 
@@ -83,16 +84,15 @@ export function makeEnvironment(
   const refuse: Refuse = (kind, path, ...values) =>
     refuseInPod(kind, `${container.name}.${path}`, ...values)
 
-  // The expander reads `ofManifest` while it is filled: a variable can refer to earlier ones.
-  const ofManifest = new Map<string, Variable>()
-  const expander = createExpander(manifest, ofManifest, refuse)
-  defineVariables(manifest, container, ofManifest, expander, refuse)
-
+  const { ofManifest, expander } = readManifestVariables(manifest, container, refuse)
   const ofImage = readImageEnv(imageEnv)
   const restated = findRestated(manifest, ofImage, ofManifest)
+  const deployedNames = [...ofManifest.keys(), ...restated.map(({ name }) => name)]
+
   const { fixed, open, templates, holesInVariables } = mergeVariables(ofImage, ofManifest, refuse)
   if (!fixed.has('PATH') && !ofManifest.has('PATH')) fixed.set('PATH', DEFAULT_PATH)
 
+  // The boot values that holes refer to. Each later `expand` can add to them.
   const { referenced } = expander
   checkVariables(fixed, open, referenced, refuse)
 
@@ -101,10 +101,7 @@ export function makeEnvironment(
   return {
     fixed,
     open: [...open.keys()].sort(),
-    overridden: findOverridden(ofImage, [
-      ...ofManifest.keys(),
-      ...restated.map(({ name }) => name),
-    ]),
+    overridden: findOverridden(ofImage, deployedNames),
     restated,
     templates,
     expand: (word, path) => {
@@ -123,14 +120,17 @@ export function makeEnvironment(
   }
 }
 
-/** Fills `ofManifest` with the manifest's variables, in kubelet's order: `envFrom`, then `env`. */
-function defineVariables(
+/** Reads in kubelet's order: `envFrom`, then `env`. `expander` replaces `$(NAME)` with these variables. */
+function readManifestVariables(
   manifest: Manifest,
   container: PodContainer,
-  ofManifest: Map<string, Variable>,
-  { expand, reserveText }: ReturnType<typeof createExpander>,
   refuse: Refuse,
-): void {
+): { ofManifest: ReadonlyMap<string, Variable>; expander: ReturnType<typeof createExpander> } {
+  // The expander sees each variable once it is set, so a variable can refer to earlier ones.
+  const ofManifest = new Map<string, Variable>()
+  const expander = createExpander(manifest, ofManifest, refuse)
+  const { expand, reserveText } = expander
+
   for (const [name, text] of readEnvFrom(manifest, container, refuse)) {
     if (!reserveText(name.length + text.length + 1)) break
     ofManifest.set(name, verbatim(text))
@@ -159,6 +159,7 @@ function defineVariables(
     ofManifest.delete(name)
     ofManifest.set(name, variable)
   }
+  return { ofManifest, expander }
 }
 
 /** See `Environment.restated`. Each `$` is doubled, so that kubelet does not expand the value. */

@@ -62,6 +62,7 @@ export type VolumeContext = {
   diskServer: DiskServer | undefined
   /** No guest runs the pod, so its claim may be that of a peer pod, whatever its RuntimeClass. */
   isSimulated: boolean
+  /** Records a problem and returns. */
   refuse: Refuse
 }
 
@@ -90,31 +91,56 @@ export function planPersistentVolume(
   checkClaimUses(manifest.pod, uses, first, isAttached, context)
   refuseCdiVariable(manifest, context)
 
-  const planClaim = isAttached ? planAttachedClaim : planServedClaim
-  const plan: ClaimPlan & Partial<ServedClaim> = planClaim(manifest, claim, { ...context, path })
-  let { pod, findings } = plan
+  const names = { name: claim.volume, placeholder: nameOfPart(claim.volume, 'placeholder') }
+  const planDisk = isAttached ? planAttachedDisk : planServedDisk
+  const { pod, edits, findings, server } = planDisk(manifest, { claim, path, uses, names }, context)
 
-  const name = claim.volume
-  const placeholder = nameOfPart(name, 'placeholder')
-  pod = mountPlaceholders(pod, uses, { name, placeholder, isAttached })
-
-  if (isAttached) {
-    const inMemory = moveEmptyDirsToMemory(pod, context)
-    pod = { ...pod, volumes: inMemory.volumes }
-    findings = [finding('VOLUME_NEEDS', `pod.yaml#${path}`), ...findings, ...inMemory.findings]
-  }
-  pod = { ...pod, volumes: [...(pod.volumes ?? []), { name: placeholder, emptyDir: MEMORY }] }
-
-  const mountingWorkload = plan.server?.name ?? manifest.name
+  const placeholderVolume = { name: names.placeholder, emptyDir: MEMORY }
+  const mountingWorkload = server?.name ?? manifest.name
   return {
-    ...plan,
-    name,
-    placeholder,
+    pod: { ...pod, volumes: [...(pod.volumes ?? []), placeholderVolume] },
+    edits,
+    findings,
+    ...(server && { server }),
+    name: names.name,
+    placeholder: names.placeholder,
     mounts: uses.filter((use) => use.claim === claim).map(describeMount),
     claim: recordClaim(manifest, claim, mountingWorkload),
-    pod,
-    findings,
   }
+}
+
+type Disk = {
+  claim: Claim
+  /** For refusals and findings. */
+  path: string
+  uses: readonly ClaimUse[]
+  names: Pick<PersistentVolume, 'name' | 'placeholder'>
+}
+type DiskPlan = ClaimPlan & Pick<PersistentVolume, 'server'>
+
+function planAttachedDisk(
+  manifest: Manifest,
+  { claim, path, uses, names }: Disk,
+  context: VolumeContext,
+): DiskPlan {
+  const plan = planAttachedClaim(manifest, claim, { ...context, path })
+  const pod = mountPlaceholders(plan.pod, uses, { ...names, isAttached: true })
+  const inMemory = moveEmptyDirsToMemory(pod, context)
+  return {
+    pod: { ...pod, volumes: inMemory.volumes },
+    edits: plan.edits,
+    findings: [finding('VOLUME_NEEDS', `pod.yaml#${path}`), ...plan.findings, ...inMemory.findings],
+  }
+}
+
+function planServedDisk(
+  manifest: Manifest,
+  { claim, path, uses, names }: Disk,
+  context: VolumeContext,
+): DiskPlan {
+  const plan = planServedClaim(manifest, claim, { ...context, path })
+  const pod = mountPlaceholders(plan.pod, uses, { ...names, isAttached: false })
+  return { pod, edits: plan.edits, findings: plan.findings, server: plan.server }
 }
 
 function listClaimUses(manifest: Manifest): ClaimUse[] {

@@ -1,101 +1,144 @@
-/** Adds the volume, the guard and the helper to a pod, and resolves its containers. @module */
+/**
+ * Adds the persistent volume, the request for the guard, and the helper to a pod. Then resolves each
+ * container: works out the command, variables and user with which it will run.
+ *
+ * The guard is a program of the guest that checks each container before it starts.
+ * `refuse` records a problem and returns, so that one error can list them all.
+ * @module
+ */
 
 import { checkPod } from './check-pod.ts'
 import { type ImageConfig, makeContainer, type PreparedContainer } from './container.ts'
 import { describeGuard, requestGuardDevice } from './container-guard.ts'
-import { planGuardedStart } from './guarded-start.ts'
+import { type GuardedStart, planGuardedStart } from './guarded-start.ts'
 import { namedPlatform } from './guest-config.ts'
 import { addHelper } from './helper.ts'
 import { checkHostAliases } from './hosts.ts'
 import type { ToolkitInput } from './input.ts'
 import { refuseMarked } from './marker.ts'
-import { planPersistentVolume, refuseCdiVariable } from './persistent-volume.ts'
+import {
+  type PersistentVolume,
+  planPersistentVolume,
+  refuseCdiVariable,
+} from './persistent-volume.ts'
 import type { Manifest } from './pod.ts'
 import { allContainers, type Pod, type PodContainer } from './pod-spec.ts'
 import type { Refuse } from './refusals.ts'
 
+/**
+ * How the containers request the guard: by a CDI (Container Device Interface) device that only the
+ * guard publishes, or by a marker before each command, which is called guarded start.
+ */
+type GuardRequest = 'none' | 'device' | 'marker'
+
 export type RewrittenPod = {
-  /** Before guarded start marks its containers. */
+  /** Without markers. */
   pod: Pod
   configOf: (container: PodContainer) => ImageConfig | undefined
-  volume: ReturnType<typeof planPersistentVolume>
-  /** The head of the guard's table in eigenx.toml; empty without the guard. */
-  guardTable: string
-  start: ReturnType<typeof planGuardedStart> | undefined
+  volume: PersistentVolume | undefined
+  /** `toml` begins the guard's table in eigenx.toml; it is empty without the guard. */
+  guard: { request: GuardRequest; toml: string }
+  markerPlan: GuardedStart | undefined
   unmarked: readonly PreparedContainer[]
+  /** As they will run: with their markers, if any. */
   containers: readonly PreparedContainer[]
   app: PreparedContainer | undefined
   /** The helper runs as a container of the pod. */
   hasSidecar: boolean
-  /** The containers request the guard by its CDI device. */
-  usesGuardDevice: boolean
-  /** The containers request the guard by the marker of guarded start. */
-  hasGuardedStart: boolean
+}
+
+type Context = Pick<RewrittenPod, 'configOf' | 'hasSidecar'> & {
+  input: ToolkitInput
+  refuse: Refuse
 }
 
 export function rewritePod(parsed: Manifest, input: ToolkitInput, refuse: Refuse): RewrittenPod {
-  const { helperImage, appContainer, diskServer, isSimulated = false } = input
-  const hasSidecar = helperImage !== undefined
+  const hasSidecar = input.helperImage !== undefined
   const configOf = ({ image }: PodContainer) => ownValue(input.imageConfigs, image)
+  const context = { input, configOf, hasSidecar, refuse }
 
-  const edited = input.editPod?.(parsed.pod) ?? parsed.pod
-  checkPod(edited, refuse, input.allowExecProbes === true)
-  checkHostAliases(edited, refuse, input.guardedStart === true && input.pinHosts === true)
+  const manifest = { ...parsed, pod: input.editPod?.(parsed.pod) ?? parsed.pod }
+  checkPod(manifest.pod, refuse, input.allowExecProbes === true)
+  checkHostAliases(manifest.pod, refuse, input.guardedStart === true && input.pinHosts === true)
 
-  const convert = input.convertVolumes === true
-  const volume = planPersistentVolume(
-    { ...parsed, pod: edited },
-    { configOf, convert, hasSidecar, diskServer, isSimulated, refuse },
-  )
-  const withVolume = volume?.pod ?? edited
+  const volume = planVolume(manifest, context)
+  const guard = planGuard(context)
+  // A variable requests CDI devices, so the user may not set it. A volume's plan has checked that.
+  if (guard.request === 'device' && !volume) refuseCdiVariable(manifest, context)
 
-  const guardTable = describeGuard(input, refuse)
-  const requiresGuard = guardTable !== ''
-  const hasGuardedStart = input.guardedStart === true
-  // Containers request the guard by a CDI device or, with guarded start, by a marker in the command.
-  const usesGuardDevice = requiresGuard && !hasGuardedStart
-  // With a volume, `planPersistentVolume` has already made this check.
-  if (usesGuardDevice && !volume)
-    refuseCdiVariable({ ...parsed, pod: edited }, { configOf, refuse })
-  const withGuard = usesGuardDevice ? requestGuardDevice(withVolume) : withVolume
-
-  const eigenxToml = input.files['eigenx.toml'] ?? ''
-  const pod = hasSidecar ? addHelper(withGuard, helperImage, eigenxToml) : withGuard
+  const pod = addDeviceAndHelper(volume?.pod ?? manifest.pod, guard.request, input)
   const names = allContainers(pod).map(({ name }) => name)
   if (new Set(names).size !== names.length) refuse('names-twice', 'spec.containers')
 
-  const manifest = { ...parsed, pod }
+  const { unmarked, markerPlan, containers } = resolveAndMark(
+    { ...manifest, pod },
+    guard.request,
+    context,
+  )
+  const app = findAppContainer(containers, context)
+  return { pod, configOf, volume, guard, markerPlan, unmarked, containers, app, hasSidecar }
+}
+
+/** @returns `undefined` without a persistent volume. The plan's `pod` has the volume's mounts. */
+function planVolume(
+  manifest: Manifest,
+  { input, configOf, hasSidecar, refuse }: Context,
+): PersistentVolume | undefined {
+  const { diskServer, isSimulated = false } = input
+  const convert = input.convertVolumes === true
+  return planPersistentVolume(manifest, {
+    configOf,
+    convert,
+    hasSidecar,
+    diskServer,
+    isSimulated,
+    refuse,
+  })
+}
+
+function planGuard({ input, refuse }: Context): RewrittenPod['guard'] {
+  const toml = describeGuard(input, refuse)
+  if (toml === '') return { request: 'none', toml }
+  return { request: input.guardedStart === true ? 'marker' : 'device', toml }
+}
+
+/** Adds the guard's device and the helper's container, each only if it is asked for. */
+function addDeviceAndHelper(
+  pod: Pod,
+  guardRequest: GuardRequest,
+  { helperImage, files }: ToolkitInput,
+): Pod {
+  const withoutHelper = guardRequest === 'device' ? requestGuardDevice(pod) : pod
+  if (helperImage === undefined) return withoutHelper
+  return addHelper(withoutHelper, helperImage, files['eigenx.toml'] ?? '')
+}
+
+function resolveAndMark(
+  manifest: Manifest,
+  guardRequest: GuardRequest,
+  { input, configOf, refuse }: Context,
+): Pick<RewrittenPod, 'unmarked' | 'markerPlan' | 'containers'> {
   const unmarked = resolveContainers(manifest, input, refuse)
   // A marker at this point means that the manifest was already prepared.
   for (const container of unmarked) refuseMarked(container, refuse)
+  if (guardRequest !== 'marker') return { unmarked, markerPlan: undefined, containers: unmarked }
 
-  // Guarded start puts a marker before each command, so the containers are resolved again.
-  const start = hasGuardedStart
-    ? planGuardedStart(manifest, unmarked, configOf, refuse, input.secretOf, input.isTemplate)
-    : undefined
-  // The second pass ignores refusals: the first has reported those of the manifest as written.
-  const containers = start
-    ? resolveContainers({ ...parsed, pod: start.pod }, input, () => {})
-    : unmarked
+  const { secretOf, isTemplate } = input
+  const markerPlan = planGuardedStart(manifest, unmarked, configOf, refuse, secretOf, isTemplate)
+  // Markers change the commands, so resolve again. The first pass has recorded the refusals.
+  const containers = resolveContainers({ ...manifest, pod: markerPlan.pod }, input, () => {})
+  return { unmarked, markerPlan, containers }
+}
 
-  const appName = appContainer ?? containers[0]?.name
+function findAppContainer(
+  containers: readonly PreparedContainer[],
+  { input, refuse }: Context,
+): PreparedContainer | undefined {
+  const appName = input.appContainer ?? containers[0]?.name
   const app = containers.find(({ name }) => name === appName)
   if (app === undefined)
-    refuse('no-such-container', 'spec.containers', JSON.stringify(appContainer))
-
-  return {
-    pod,
-    configOf,
-    volume,
-    guardTable,
-    start,
-    unmarked,
-    containers,
-    app,
-    hasSidecar,
-    usesGuardDevice,
-    hasGuardedStart,
-  }
+    refuse('no-such-container', 'spec.containers', JSON.stringify(input.appContainer))
+  return app
 }
 
 function resolveContainers(
@@ -105,14 +148,14 @@ function resolveContainers(
 ): PreparedContainer[] {
   // Containers must not reach a cloud's TPM. Nor, if `helperAccess` lists who may use the helper, a
   // report device: an unlisted container could attest, and so get the app key by itself.
-  const guardsTpm =
+  const mustNotReachTpm =
     namedPlatform(input.files)?.cloudTpm !== undefined || input.helperAccess !== undefined
 
   return allContainers(manifest.pod).map((container) =>
     makeContainer(manifest, container, {
       config: ownValue(input.imageConfigs, container.image),
       tagDigest: ownValue(input.tagDigests, container.image),
-      guardsTpm,
+      guardsTpm: mustNotReachTpm,
       refuse,
     }),
   )

@@ -8,6 +8,8 @@
  * - The host can replace any entry of a copied folder, and Linux then detaches what was mounted
  *   there. So a folder with an emptyDir inside is mounted file by file, too.
  *   So is a folder in which kata-agent could not open the mount point of another mount.
+ *
+ * A scratch volume is an emptyDir. A files volume is one that Kata copies, such as a ConfigMap.
  * @module
  */
 
@@ -174,7 +176,10 @@ function findBlockedMountPoint(
   return addedMounts.find(isInside)
 }
 
-/** Replaces the mount of a folder with a mount for each of its files, for the reasons at the top. */
+/**
+ * Replaces the mount of a folder with a mount for each of its files, where a `SplitReason` applies.
+ * Appends to `findings`. `refuse` records a problem and returns; the mount then stays as it is.
+ */
 export function splitFiles(
   pod: Pod,
   context: SplitContext,
@@ -182,7 +187,7 @@ export function splitFiles(
   refuse: Refuse,
 ): Pod {
   const volumes = new Map((pod.volumes ?? []).map((volume) => [volume.name, volume]))
-  const { files, opensSealed, configOf } = context
+  const { files, opensSealed } = context
 
   return mapMounts(pod, (container, mount) => {
     const volume = volumes.get(mount.name)
@@ -198,41 +203,67 @@ export function splitFiles(
     const isSingleFile = part !== '/' && mountedFiles.every(({ path }) => path === part)
     if (isSingleFile) return [mount]
 
-    const blockedPath = findBlockedMountPoint(pod, container, mount, context)
-    // Is an emptyDir mounted inside? Operators see no image, so the links that they assume count too.
-    const hasScratch = [linksOf(configOf(container)), USUAL_LINKS].some((links) =>
-      holdsScratch(mount.mountPath, container, volumes, links),
-    )
-    const needsSplit = opensSealed || hasScratch || blockedPath !== undefined
-    if (!needsSplit) return [mount]
+    const reasons = listSplitReasons(pod, container, mount, volumes, context)
+    const [mainReason] = reasons
+    if (mainReason === undefined) return [mount]
 
-    // The rules admit only some file names, and an `UNKNOWN` file has none.
-    const hasUsableNames = mountedFiles.every(({ path }) => COPY_NAME.test(lastStep(path)))
-    if (!hasUsableNames || mountedFiles.length > MAX_MOUNTS) {
-      if (opensSealed) refuse('sealed-in-folder', `spec.volumes.${volume.name}`)
-      else if (blockedPath !== undefined)
-        refuse('mount-point-read-only', pathOf(container, mount), quote(blockedPath))
-      // `checkLayout` refuses the third case, an emptyDir inside the folder.
+    if (!canMountEach(mountedFiles)) {
+      refuseFolder(container, mount, reasons, refuse)
       return [mount]
     }
-
-    findings.push(reportSplit(container, mount, { opensSealed, hasScratch, blockedPath }))
+    findings.push(reportSplit(container, mount, mainReason))
     return mountEachFile(container, mount, mountedFiles)
   })
 }
 
-type SplitReasons = { opensSealed: boolean; hasScratch: boolean; blockedPath: string | undefined }
+/** Why a folder cannot be mounted whole. The file's header explains each case. */
+type SplitReason =
+  { kind: 'agent-unseals' } | { kind: 'holds-empty-dir' } | { kind: 'blocks-mount'; path: string }
 
-function reportSplit(
+function listSplitReasons(
+  pod: Pod,
   container: PodContainer,
-  mount: VolumeMount,
-  { opensSealed, hasScratch, blockedPath }: SplitReasons,
-): Finding {
+  folder: VolumeMount,
+  volumes: ReadonlyMap<string, Volume>,
+  context: SplitContext,
+): SplitReason[] {
+  const blockedPath = findBlockedMountPoint(pod, container, folder, context)
+  // Operators see no image, so the symbolic links that they assume count beside the image's own.
+  const holdsEmptyDir = [linksOf(context.configOf(container)), USUAL_LINKS].some((links) =>
+    holdsScratch(folder.mountPath, container, volumes, links),
+  )
+
+  const reasons: SplitReason[] = []
+  if (context.opensSealed) reasons.push({ kind: 'agent-unseals' })
+  if (holdsEmptyDir) reasons.push({ kind: 'holds-empty-dir' })
+  if (blockedPath !== undefined) reasons.push({ kind: 'blocks-mount', path: blockedPath })
+  return reasons
+}
+
+/** The policy admits only some file names, and an `UNKNOWN` file has none. */
+function canMountEach(files: readonly VolumeFile[]): boolean {
+  return files.every(({ path }) => COPY_NAME.test(lastStep(path))) && files.length <= MAX_MOUNTS
+}
+
+function refuseFolder(
+  container: PodContainer,
+  folder: VolumeMount,
+  reasons: readonly SplitReason[],
+  refuse: Refuse,
+): void {
+  // An emptyDir inside the folder is left to `checkLayout`, which refuses it later.
+  const reason = reasons.find(({ kind }) => kind !== 'holds-empty-dir')
+  if (reason?.kind === 'agent-unseals') refuse('sealed-in-folder', `spec.volumes.${folder.name}`)
+  if (reason?.kind === 'blocks-mount')
+    refuse('mount-point-read-only', pathOf(container, folder), quote(reason.path))
+}
+
+function reportSplit(container: PodContainer, mount: VolumeMount, reason: SplitReason): Finding {
   const at = `pod.yaml#${pathOf(container, mount)}`
   const folder = quote(mount.mountPath)
-  if (opensSealed) return finding('VOLUME_SPLIT:files', at, folder)
-  if (hasScratch || blockedPath === undefined) return finding('VOLUME_SPLIT:around', at, folder)
-  return finding('VOLUME_SPLIT:blocked', at, folder, quote(blockedPath))
+  if (reason.kind === 'agent-unseals') return finding('VOLUME_SPLIT:files', at, folder)
+  if (reason.kind === 'holds-empty-dir') return finding('VOLUME_SPLIT:around', at, folder)
+  return finding('VOLUME_SPLIT:blocked', at, folder, quote(reason.path))
 }
 
 function mountEachFile(

@@ -125,12 +125,9 @@ function buildMap(builder: Builder, node: YAMLMap.Parsed): YamlTree {
     const key = build(builder, pair.key)
     const tree = build(builder, pair.value)
 
-    // `<<: *base` or `<<: [*a, *b]` copies other maps' entries. A quoted or tagged `<<` is a normal key.
-    const isMerge =
-      isScalar(pair.key) && pair.key.type === 'PLAIN' && key.value === '<<' && !pair.key.tag
-    if (isMerge) {
+    if (isMergeKey(pair.key, key.value)) {
       const sources = isSeq(pair.value) ? (tree.items ?? []) : [tree]
-      mergeMaps(builder, entries, sources, pair.key)
+      mergeIntoEntries(builder, entries, sources, pair.key)
       continue
     }
 
@@ -147,8 +144,13 @@ function buildMap(builder: Builder, node: YAMLMap.Parsed): YamlTree {
   return { value, node, entries, ...measure(parts) }
 }
 
+/** `<<: *base` or `<<: [*a, *b]` copies other maps' entries. A quoted or tagged `<<` is a normal key. */
+function isMergeKey(node: ParsedNode, value: unknown): boolean {
+  return isScalar(node) && node.type === 'PLAIN' && value === '<<' && !node.tag
+}
+
 /** The first of the sources wins, so it is merged last. */
-function mergeMaps(
+function mergeIntoEntries(
   builder: Builder,
   entries: Map<string, YamlEntry>,
   sources: readonly YamlTree[],
