@@ -55,7 +55,10 @@ function readWords(reader: Reader, node: Node | undefined): string[] | undefined
       `${node.key} has an open quote or a bracket outside quotes. Write it as a list.`,
     )
   if (split.rest !== '')
-    reader.differ('ignored', `${reader.place(node.key)} from "${split.rest[0]}" on, as in Compose`)
+    reader.reportDifference(
+      'ignored',
+      `${reader.place(node.key)} from "${split.rest[0]}" on, as in Compose`,
+    )
   return split.words
 }
 
@@ -85,7 +88,7 @@ function formatWords(
   const [text, place] = [formatted.join(' '), reader.place(node.key)]
   checkResolver(reader, place, text)
   checkInterpolated(reader, node, place, text)
-  if (holdsCredential('', text)) reader.differ('command-credential', place)
+  if (holdsCredential('', text)) reader.reportDifference('command-credential', place)
   return formatted
 }
 
@@ -99,13 +102,13 @@ function provide(
   let name = own
   const holdsIt = (): boolean => {
     const template = variables.get(name)?.template ?? ''
-    return template.includes(MARK) && reader.secrets.forSealing(template) === value
+    return template.includes(MARK) && reader.secrets.toPlaintext(template) === value
   }
   if (!holdsIt())
     do name = `SEALED_${name}`
     while (variables.has(name) && !holdsIt())
   if (!variables.has(name)) variables.set(name, { node, template: marker })
-  reader.differ('shell', `${show(own)} in ${reader.place(node.key)}`)
+  reader.reportDifference('shell', `${show(own)} in ${reader.place(node.key)}`)
   return { name, isOneWord: /^\S+$/.test(value) }
 }
 
@@ -130,7 +133,7 @@ export function convertHealthCheck(
   if (reader.flag(disable) || test?.items?.[0]?.text === 'NONE') return undefined
   // Without a test, the times are those of the image's HEALTHCHECK.
   if (test === undefined) return void reader.ignore(node)
-  if (!isAwaited) return void reader.differ('no-health')
+  if (!isAwaited) return void reader.reportDifference('no-health')
   const at = { ...test, key: 'healthcheck' }
   const written = reader.list(at).map((item) => reader.template(item))
   const [kind, ...words] = test.items ? written : ['CMD-SHELL', ...written]
@@ -141,7 +144,7 @@ export function convertHealthCheck(
   const periodSeconds = seconds(times.start_interval) || seconds(times.interval) || 10
   const retries = times.retries ? reader.count(times.retries) : 3
   const patience = seconds(times.start_period) + retries * (seconds(times.interval) || 30)
-  reader.differ('exec', reader.place('healthcheck'))
+  reader.reportDifference('exec', reader.place('healthcheck'))
   return {
     exec: { command: command.map(escapeDollars) },
     periodSeconds,
@@ -169,7 +172,7 @@ export function convertHooks(
             ) ?? []
           )
         const at = { ...command, key: hook.key }
-        reader.differ('exec', reader.place(hook.key))
+        reader.reportDifference('exec', reader.place(hook.key))
         return [
           [name, { exec: { command: formatWords(context, at, readWords(reader, at) ?? []) } }],
         ]

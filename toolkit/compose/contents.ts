@@ -8,7 +8,7 @@ import type { Reader } from './reader.ts'
 const DOCKER_DNS = /(?<![\d.])127\.0\.0\.11(?!\d)/
 
 export function checkResolver(reader: Reader, place: string, text: string): void {
-  if (DOCKER_DNS.test(text)) reader.differ('docker-dns', place)
+  if (DOCKER_DNS.test(text)) reader.reportDifference('docker-dns', place)
 }
 
 /** Linux needs `#!` as the first two bytes, and takes a CR for part of the interpreter's name. */
@@ -31,7 +31,7 @@ export function checkScripts(reader: Reader, { commands, cwd }: Program): void {
     if (!fault) continue
     if (isBrokenShellScript(text) || started.includes(target))
       reader.refuseIfStrict('script-line-ends', node, `${written} ${fault}`)
-    else reader.differ('script', `${written} ${fault}`)
+    else reader.reportDifference('script', `${written} ${fault}`)
   }
 }
 

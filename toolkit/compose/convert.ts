@@ -136,7 +136,7 @@ export function convertCompose(project: Project): Attempt {
 
   for (const { name, value, origins, source } of secrets)
     if (value !== undefined && !origins.includes(variableOrigin(name)))
-      root.differ('sealed', `${name} (${source})`)
+      root.reportDifference('sealed', `${name} (${source})`)
   const differences = describeDifferences(root.findings.differences)
   const lasting = describeDifferences(root.findings.differences, LASTING)
   return { ...draft, secrets, differences, lasting, reading: readingOf(root) }
@@ -260,7 +260,7 @@ function convertContainers(
     addPodSettings(service.reader, service.fields, settings)
     reportDataKeys(service, config, mountsClaim(storage, service))
 
-    const volumeMounts = ifAny(storage.mounts.get(service) ?? [])
+    const volumeMounts = ifAny(storage.volumeMounts.get(service) ?? [])
     const converted = convertService(service, config, ports)
     containers.set(service, { name: service.container, image, ...converted, volumeMounts })
   }
@@ -278,14 +278,15 @@ function checkPrograms(containers: Containers, images: Images): void {
 function reportLargeUserData(root: Reader, containers: Containers, storage: Storage): void {
   const { bytes, text } = describeLargeParts(
     [...containers.values()] as PodContainer[],
-    (container) => storage.pinned.get(container) ?? 0,
+    (container) => storage.fileCounts.get(container) ?? 0,
   )
-  if (root.project.isAws && bytes > AWS_ROOM) root.differ('user-data', text)
+  if (root.project.isAws && bytes > AWS_ROOM) root.reportDifference('user-data', text)
 }
 
 function reportOverride(root: Reader): void {
   for (const name of listOverrideFiles(root.project.file))
-    if (root.project.entry(root.resolve(name)).kind !== 'missing') root.differ('override', name)
+    if (root.project.entry(root.resolve(name)).kind !== 'missing')
+      root.reportDifference('override', name)
 }
 
 function convertService(
@@ -299,7 +300,7 @@ function convertService(
   const command = convertCommand(context, fields, image)
   const isAwaited = role === 'sidecar' && service.mustBeHealthy
   const startupProbe = convertHealthCheck(context, fields.healthcheck, isAwaited)
-  if (service.mustBeHealthy && startupProbe === undefined) reader.differ('image-health')
+  if (service.mustBeHealthy && startupProbe === undefined) reader.reportDifference('image-health')
   // Kubernetes allows no hook in an init container.
   if (role === 'init') reader.ignore(fields.post_start, fields.pre_stop)
   const lifecycle = role === 'init' ? undefined : convertHooks(context, fields)

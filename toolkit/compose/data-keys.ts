@@ -19,7 +19,7 @@ export function reportDataKeys(
   // These are read as written: a variable in one must not become a condition of later imports.
   const report = (node: Node | undefined, kind: Difference, matters: boolean): void => {
     if (node === undefined || node.text === 'false') return
-    if (matters) reader.differ(kind)
+    if (matters) reader.reportDifference(kind)
     else reader.ignore(node)
   }
   report(stop_signal, 'stop-signal', signalOf(stop_signal?.text) !== signalOf(image?.stopSignal))

@@ -39,10 +39,14 @@ export type DotenvOptions = {
 
 /** `NAME=value` or `NAME: value`. A line with only a name has no `separator`. */
 type Statement = { name: string; separator: string | undefined; afterSeparator: string }
+/** The file's lines, and the index of the line in which a statement begins. */
+type Position = { lines: string[]; index: number }
+/** The rest of the line in which a quote closes. */
+type AfterQuote = { lineIndex: number; text: string }
 
 /** @throws SyntaxFault */
 export function parseDotenv(text: string, options: DotenvOptions): Map<string, string> {
-  const { outer, isRaw = false, onDoubtfulName } = options
+  const { isRaw = false } = options
   const values = new Map<string, string>()
   const lines = text.split('\n')
   let charactersLeft = MAX_TOTAL_CHARACTERS
@@ -51,39 +55,57 @@ export function parseDotenv(text: string, options: DotenvOptions): Map<string, s
     const line = (lines[index] ?? '').trimStart().replace(/^export\s+/, '')
     if (line === '' || line.startsWith('#')) continue
 
-    const { name, separator, afterSeparator } = splitStatement(line, isRaw)
-    const valueText = afterSeparator.trimStart()
-    if (!NAME.test(name)) fail(index, 'Expected NAME=value.')
+    const statement = splitStatement(line, isRaw)
+    checkName(statement, { lines, index }, options)
 
-    // The last line of a pasted private key, such as `dGhpcw==`, also reads as NAME=value.
-    if (onDoubtfulName && separator === '=') {
-      const rating = rateAssignment(name.replaceAll('.', '_'), valueText.trimEnd(), lines, index)
-      const looksLikeBase64 = rating === 'unknown'
-      if (looksLikeBase64) fail(index, LOOKS_LIKE_BASE64)
-      if (rating === 'unsure') onDoubtfulName(index + 1)
-    }
-
-    const expand = (part: string): string => expandVariables(part, index, values, options)
-    const isQuoted = /^["']/.test(valueText)
-    let value: string | undefined
-    // A name alone passes on the outer variable of that name.
-    if (separator === undefined) value = outer?.(name)
-    else if (isRaw) value = afterSeparator
-    else if (!isQuoted) value = expand(withoutComment(valueText))
-    else {
-      const quoted = readQuoted(valueText, lines, index) ?? fail(index, 'The quote is not closed.')
-      value = valueText.startsWith('"') ? expand(replaceEscapes(quoted.value)) : quoted.value
+    const { value, afterQuote } = readValue(statement, { lines, index }, values, options)
+    if (afterQuote !== undefined) {
       // What follows the closing quote is the next statement, so the loop visits that line again.
-      lines[quoted.lastLine] = quoted.rest
-      index = quoted.lastLine - 1
+      lines[afterQuote.lineIndex] = afterQuote.text
+      index = afterQuote.lineIndex - 1
     }
 
     charactersLeft -= value?.length ?? 0
     if (charactersLeft < 0)
       fail(index, `The values grow beyond ${MAX_TOTAL_CHARACTERS} characters.`)
-    if (value !== undefined) values.set(name, value)
+    if (value !== undefined) values.set(statement.name, value)
   }
   return values
+}
+
+function checkName(
+  { name, separator, afterSeparator }: Statement,
+  { lines, index }: Position,
+  { onDoubtfulName }: DotenvOptions,
+): void {
+  if (!NAME.test(name)) fail(index, 'Expected NAME=value.')
+  if (!onDoubtfulName || separator !== '=') return
+
+  // The last line of a pasted private key, such as `dGhpcw==`, also reads as NAME=value.
+  const rating = rateAssignment(name.replaceAll('.', '_'), afterSeparator.trim(), lines, index)
+  const looksLikeBase64 = rating === 'unknown'
+  if (looksLikeBase64) fail(index, LOOKS_LIKE_BASE64)
+  if (rating === 'unsure') onDoubtfulName(index + 1)
+}
+
+function readValue(
+  { name, separator, afterSeparator }: Statement,
+  { lines, index }: Position,
+  valuesAbove: ReadonlyMap<string, string>,
+  options: DotenvOptions,
+): { value: string | undefined; afterQuote?: AfterQuote } {
+  // A name alone passes on the outer variable of that name.
+  if (separator === undefined) return { value: options.outer?.(name) }
+  if (options.isRaw) return { value: afterSeparator }
+
+  const expand = (part: string): string => expandVariables(part, index, valuesAbove, options)
+  const valueText = afterSeparator.trimStart()
+  const isQuoted = /^["']/.test(valueText)
+  if (!isQuoted) return { value: expand(withoutComment(valueText)) }
+
+  const quoted = readQuoted(valueText, lines, index) ?? fail(index, 'The quote is not closed.')
+  const value = valueText.startsWith('"') ? expand(replaceEscapes(quoted.value)) : quoted.value
+  return { value, afterQuote: quoted.afterQuote }
 }
 
 function fail(lineIndex: number, message: string): never {
@@ -120,20 +142,21 @@ function expandVariables(
 }
 
 /**
- * Reads up to the closing quote, which may be in a later line. `rest` follows that quote.
+ * Reads up to the closing quote, which may be in a later line.
  * @param start - The first line, from its opening quote on.
  */
 function readQuoted(
   start: string,
   lines: readonly string[],
   firstLine: number,
-): { value: string; lastLine: number; rest: string } | undefined {
+): { value: string; afterQuote: AfterQuote } | undefined {
   const [quote] = start
   let value = ''
   for (let index = firstLine; index < lines.length; index++) {
     const line = index === firstLine ? start.slice(1) : (lines[index] ?? '')
     for (let at = 0; at < line.length; at++) {
-      if (line[at] === quote) return { value, lastLine: index, rest: line.slice(at + 1) }
+      if (line[at] === quote)
+        return { value, afterQuote: { lineIndex: index, text: line.slice(at + 1) } }
       if (line[at] === '\\') {
         // Only an escaped quote loses its backslash here.
         at++

@@ -1,4 +1,10 @@
-/** What a conversion keeps of the earlier ones: names, folders, and which files are sealed. Pure. @module */
+/**
+ * What a conversion keeps of the earlier ones: names, folders, and which files are sealed. Pure.
+ *
+ * The *lock* file records the last conversion. A *source* is a local file or folder that it read, and
+ * the source's *id* is its path as the Compose file spells it. A mount's id is `CONTAINER:PATH`.
+ * @module
+ */
 import { type EarlierMount, listMounts, listSealedFiles } from './earlier-mounts.ts'
 import { readEarlierPod } from './earlier-pod.ts'
 import { sealedDotenv } from './edits.ts'
@@ -44,6 +50,7 @@ export function earlierOf(app: App): Earlier {
   // A source's id may have a variable of .env, as in `${STAGE}.conf`.
   const variables = sealedDotenv(lock, sealed)
   const pathOf: PathOf = (id) => pathOfId(folder, id, variables)
+  const { pinned, dataPaths, dataFolderOf } = locateData(lock, convertedMounts, pathOf)
 
   return {
     // Secrets keep their names, and are compared with their sealed values.
@@ -59,7 +66,9 @@ export function earlierOf(app: App): Earlier {
     // Data keeps its place in the volume.
     mounts: convertedMounts,
     pod: readEarlierPod(lock, manifest, mountedByUser),
-    ...locateData(lock, convertedMounts, pathOf),
+    pinned,
+    dataPaths,
+    dataFolderOf,
   }
 }
 

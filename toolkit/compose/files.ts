@@ -1,4 +1,11 @@
-/** The content of `configs`, `secrets` and mounted local files: public and pinned, or sealed. @module */
+/**
+ * The content of `configs`, `secrets` and mounted local files. A file is either *pinned* (public text
+ * in the manifest) or *sealed* (encrypted, and only named in the manifest).
+ *
+ * `reader.refuse` does not throw: it records an obstacle, and returns `undefined`.
+ * `reader.record` notes for the lock file what the conversion found at a path.
+ * @module
+ */
 import { posix } from 'node:path'
 import { isSealed } from '../../policy/prepare/resources.ts'
 import { parseUtf8 } from '../../sdk/bytes.ts'
@@ -13,11 +20,12 @@ import {
   checkSealedFile,
   hasPlaceholder,
 } from './placeholders.ts'
+import type { Entry } from './project.ts'
 import { type Reader, show } from './reader.ts'
 import { formatValue, mountId, type Target } from './sealing.ts'
 import { MARK } from './secrets.ts'
 import { childId, fileOrigin } from './sources.ts'
-import { findAnswer, isNewSource } from './visibility.ts'
+import { decideVisibility, isNewSource } from './visibility.ts'
 import { MAX_FOLDER_DEPTH, MAX_FOLDER_FILES, walkFolder } from './walk-folder.ts'
 import type { Node } from './yaml.ts'
 
@@ -70,7 +78,7 @@ export function readDefinedFile(
   const name = definition.key.toUpperCase()
   const defined = { kind, definition, title, name, target, mode }
 
-  if (labels) reader.differ('ignored', `${kind}s.${show(definition.key)}.labels`)
+  if (labels) reader.reportDifference('ignored', `${kind}s.${show(definition.key)}.labels`)
   for (const driver of Object.values(driverSettings))
     reader.refuse(driver, `A pod has no ${driver.key}.`)
 
@@ -100,14 +108,14 @@ function mountText(
   template: string,
 ): File {
   const hasSecret = template.includes(MARK)
-  const filled = reader.secrets.forSealing(template)
-  const mounted = { service: reader.service, node, written: title, target, text: filled }
+  const plaintext = reader.secrets.toPlaintext(template)
+  const mounted = { service: reader.service, node, written: title, target, text: plaintext }
   reader.findings.mounted.push(mounted)
 
   // A text with both a value of .env and a literal `${sealed.` is sealed as a whole. The guard
   // fills no placeholder in a sealed file, so such a text must pass the checks of a sealed file.
   if (hasSecret) {
-    const hasPassed = checkInterpolated(reader, node, `The ${title}`, filled)
+    const hasPassed = checkInterpolated(reader, node, `The ${title}`, plaintext)
     if (hasPassed) checkSealedFile(reader, mounted)
   }
 
@@ -123,7 +131,10 @@ function mountUnsetSecret(
   { argument, origin }: { argument: string; origin: string },
 ): File {
   const secret = { name: defined.name, value: undefined, origin, source: defined.title }
-  reader.differ('to-set', `eigenx-tee secrets set ${reader.secrets.nameOf(secret)} ${argument}`)
+  reader.reportDifference(
+    'to-set',
+    `eigenx-tee secrets set ${reader.secrets.nameOf(secret)} ${argument}`,
+  )
   return mountText(reader, defined, defined.definition, reader.secrets.mark(secret))
 }
 
@@ -168,16 +179,13 @@ function mountFile(reader: Reader, defined: Defined, file: Node): File | undefin
 }
 
 /**
- * Reads a file of the project, and seals it (as a secret) or pins it (as public text in the manifest).
+ * Reads a file of the project, and seals or pins it.
  * @returns `undefined` after a refusal.
  */
 export function readLocalFile(reader: Reader, node: Node, local: LocalFile): File | undefined {
   const { path, written, target, secretName } = local
   const entry = reader.project.entry(path)
-  if (entry.kind === 'missing') reader.record(local, { kind: 'absent' })
-  if (entry.kind === 'unreadable')
-    return reader.refuse(node, `${written} cannot be read: ${entry.reason}.`)
-  if (entry.kind !== 'file') return reader.refuse(node, `The file ${written} does not exist.`)
+  if (entry.kind !== 'file') return refuseNonFile(reader, node, local, entry)
 
   const text = parseUtf8(entry.bytes)
   // `MARK` is the NUL character, which would be taken for a secret's marker.
@@ -190,9 +198,17 @@ export function readLocalFile(reader: Reader, node: Node, local: LocalFile): Fil
   const mounted = { service: reader.service, node, written, target, text }
   reader.findings.mounted.push(mounted)
 
-  const answer = findAnswer(reader, local, text)
-  if (answer === 'sealed') return sealLocalFile(reader, local, mounted, entry.bytes.length)
-  return pinLocalFile(reader, local, mounted, answer)
+  const visibility = decideVisibility(reader, local, text) ?? 'undecided'
+  if (visibility === 'sealed') return sealLocalFile(reader, local, mounted, entry.bytes.length)
+  return pinLocalFile(reader, local, mounted, visibility)
+}
+
+function refuseNonFile(reader: Reader, node: Node, local: LocalFile, entry: Entry): undefined {
+  if (entry.kind === 'unreadable')
+    return reader.refuse(node, `${local.written} cannot be read: ${entry.reason}.`)
+
+  if (entry.kind === 'missing') reader.record(local, { kind: 'absent' })
+  return reader.refuse(node, `The file ${local.written} does not exist.`)
 }
 
 function sealLocalFile(
@@ -202,7 +218,7 @@ function sealLocalFile(
   bytes: number,
 ): File | undefined {
   const { node, written, text } = mounted
-  // Making the file public is suggested only if this command's answer was to seal it.
+  // Making the file public is suggested only if the user has just chosen to seal it.
   const secondRemedy = reader.project.answerOf(local.path) === 'sealed' ? OR_PUBLIC : ''
   if (bytes > MAX_SECRETS_BYTES)
     return reader.refuse(
@@ -236,21 +252,21 @@ function holdsControllingCredential({ project }: Reader, text: string): boolean 
   return lines.some(([, name = '', value = '']) => project.controlsApp(name, value))
 }
 
-/** @param answer - `unasked`: public, because `init` had no terminal. `undefined`: no answer yet. */
+/** @param visibility - `unasked`: public, because `init` had no terminal at which to ask the user. */
 function pinLocalFile(
   reader: Reader,
   local: LocalFile,
   mounted: MountedText,
-  answer: 'public' | 'unasked' | undefined,
+  visibility: 'public' | 'unasked' | 'undecided',
 ): File {
   const { node, written, text } = mounted
   reader.record(local, { kind: 'public', fingerprint: fingerprint(text) })
   const isLiteral = checkPublicFile(reader, mounted)
-  if (answer === 'unasked') reader.differ('unasked', written)
+  if (visibility === 'unasked') reader.reportDifference('unasked', written)
 
   // The user must still choose between public and sealed. Until then, the conversion only collects
   // its other refusals, and writes no manifest.
-  if (answer === undefined)
+  if (visibility === 'undecided')
     reader.findings.newFiles.push({
       ...local,
       service: reader.service,
@@ -261,7 +277,7 @@ function pinLocalFile(
     })
 
   let novelty: Novelty = 'known'
-  if (answer === 'unasked') novelty = 'unasked'
+  if (visibility === 'unasked') novelty = 'unasked'
   else if (isNewSource(reader, local)) novelty = 'new'
   return {
     path: '',
@@ -304,8 +320,8 @@ function formatAndRecord(
   const isNewlyPublic = novelty === 'new' || (novelty === 'known' && !wasPinned)
   if (isSealed(text)) {
     reader.findings.sealedFiles.add(id)
-    reader.differ('sealed-file', shown)
-  } else if (isNewlyPublic) reader.differ('pinned', shown)
+    reader.reportDifference('sealed-file', shown)
+  } else if (isNewlyPublic) reader.reportDifference('pinned', shown)
   return text
 }
 

@@ -23,17 +23,18 @@ export function convertHostname(
   const chosen = isStrict || wanted === earlier ? wanted : undefined
   const actual = ownHostname ?? chosen
   for (const { reader, name, rank } of wishes.filter((one) => one.name !== actual))
-    if (name === wanted) reader.differ('hostname-not-strict')
-    else reader.differ(actual === undefined && rank > 0 ? 'hostname-lost' : 'hostname-unfit')
-  if (chosen !== undefined) root.differ('hostname', chosen)
+    if (name === wanted) reader.reportDifference('hostname-not-strict')
+    else
+      reader.reportDifference(actual === undefined && rank > 0 ? 'hostname-lost' : 'hostname-unfit')
+  if (chosen !== undefined) root.reportDifference('hostname', chosen)
   if (earlier !== undefined && ownHostname === undefined && chosen !== earlier)
-    if (storage.hasClaim) root.differ('hostname-changed', earlier)
+    if (storage.hasClaim) root.reportDifference('hostname-changed', earlier)
   return chosen
 }
 
 /** A volume in the Compose file counts for more than an image's VOLUME. */
-function rankOf(service: Service, { mounts, imageVolumes }: Storage): number {
-  const ranks = (mounts.get(service) ?? [])
+function rankOf(service: Service, { volumeMounts, imageVolumes }: Storage): number {
+  const ranks = (volumeMounts.get(service) ?? [])
     .filter(({ name }) => name === CLAIM_VOLUME)
     .map(({ mountPath }) => (imageVolumes.includes(`${service.container}:${mountPath}`) ? 1 : 2))
   return Math.max(0, ...ranks)

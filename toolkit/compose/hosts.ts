@@ -40,14 +40,14 @@ export function convertHosts(
     if ([settings.driver, name].some((one) => root.forDecision(one) === 'host'))
       root.refuse(network, 'This is the host’s network, which a pod in its own VM cannot join.')
     if (network.key !== 'default' || Object.keys(settings).length > 0)
-      root.differ('networks', show(network.key))
+      root.reportDifference('networks', show(network.key))
   }
   const lines = new Map<string, Set<string>>()
   const add = (reader: Reader, node: Node, written: string, ip: string): void => {
     const name = written.toLowerCase()
     const addresses = lines.get(name) ?? new Set<string>()
     if (name === '' || (name === 'localhost' && ip === LOOPBACK)) return
-    if (name !== written) reader.differ('lower-case', show(written))
+    if (name !== written) reader.reportDifference('lower-case', show(written))
     if (!isHostsLine(`${ip} ${name}`))
       reader.refuse(node, `${show(written)} is no host name, or has no IP address.`)
     else if (addresses.size > 0 && addresses.has(LOOPBACK) !== (ip === LOOPBACK))
@@ -66,12 +66,12 @@ export function convertHosts(
   }
   for (const { reader, fields } of services)
     for (const [node, name, ip] of listExtraHosts(reader, fields.extra_hosts)) {
-      if (ip === 'host-gateway') reader.differ('host-gateway', show(name))
+      if (ip === 'host-gateway') reader.reportDifference('host-gateway', show(name))
       else add(reader, node, name, ip.replace(/^\[|\]$/g, ''))
       if (services.length > 1 && ip !== 'host-gateway')
-        reader.differ('shared-settings', reader.place('extra_hosts'))
+        reader.reportDifference('shared-settings', reader.place('extra_hosts'))
     }
-  if (services.length > 1) root.differ('localhost')
+  if (services.length > 1) root.reportDifference('localhost')
   return [...new Set([...lines.values()].flatMap((ips) => [...ips]))].map((ip) => ({
     ip,
     hostnames: [...lines].flatMap(([name, ips]) => (ips.has(ip) ? name : [])),
@@ -105,7 +105,7 @@ function checkMode({ reader, fields }: Service, services: readonly Service[]): v
     )
   else if (mode.startsWith('container:'))
     reader.refuse(node, 'network_mode names a container that is not in this file.')
-  else reader.differ('networks', reader.place(node.key))
+  else reader.reportDifference('networks', reader.place(node.key))
 }
 
 function listAliases({ reader, fields }: Service): [Node, string][] {

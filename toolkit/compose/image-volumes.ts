@@ -10,7 +10,7 @@ import { isBelow } from './sources.ts'
 
 export type ReadImage = { config: ImageConfig | undefined }
 
-type Layout = {
+export type Layout = {
   /** By the service's name. */
   mounts: Map<string, Mount[]>
   /** Each mount's folder of the persistent volume, if the mount holds data. */
@@ -26,54 +26,60 @@ const TRANSIENT = /^\/(?:tmp$|var\/tmp$|(?:run|var\/run|dev|sys|proc)(?:\/|$)|$)
  * @param images - Each service after its dependencies, whose mounts it may inherit.
  * @returns The mounted VOLUMEs, as `CONTAINER:PATH`, for the lock file.
  */
-export function addImageVolumes(images: ReadonlyMap<Service, ReadImage>, layout: Layout): string[] {
-  const addedByService = new Map<string, VolumeMount[]>()
+export function addImageVolumesTo(
+  layout: Layout,
+  images: ReadonlyMap<Service, ReadImage>,
+): string[] {
   const mountedIds: string[] = []
-
   for (const [service, { config }] of images) {
-    const { name, container } = service
-    const mounts = layout.mounts.get(name) ?? []
-    const addMount = (mount: VolumeMount): void => {
-      mounts.push(mount)
-      layout.mounts.set(name, mounts)
-      layout.folders.set(mount, mount.source.folder)
-      addedByService.set(name, [...(addedByService.get(name) ?? []), mount])
-    }
-
-    // `volumes_from` also shares what was added for the other service's image.
-    for (const mount of listInherited(service, addedByService))
-      if (!isCovered(mount.target, mounts, layout)) addMount(mount)
+    for (const mount of listInherited(service, layout))
+      if (!isCovered(service, mount.target, layout)) addMountTo(layout, service, mount)
 
     const volumePaths = listVolumePaths(service, config)
     for (const path of volumePaths) {
-      if (isCovered(path, mounts, layout)) continue
+      if (isCovered(service, path, layout)) continue
 
       const mount = toMount(service, path)
-      const fits = canMount(path, volumePaths, mounts) && hasRoom(service, images, layout)
-      if (wasInLastConversion(service, mount) || (fits && mayGetNewFolder(service, path))) {
-        addMount(mount)
-        mountedIds.push(`${container}:${path}`)
+      const fits =
+        canMount(path, volumePaths, mountsOf(service, layout)) && hasRoom(service, images, layout)
+      const getsFolder =
+        wasInLastConversion(service, mount) || (fits && mayGetNewFolder(service, path))
+      if (getsFolder) {
+        addMountTo(layout, service, mount)
+        mountedIds.push(`${service.container}:${path}`)
       } else reportUnmounted(service, path, fits)
     }
   }
   return mountedIds.sort()
 }
 
+const mountsOf = ({ name }: Service, { mounts }: Layout): Mount[] => mounts.get(name) ?? []
+
+function addMountTo(layout: Layout, service: Service, mount: ImageMount): void {
+  layout.mounts.set(service.name, [...mountsOf(service, layout), mount])
+  layout.folders.set(mount, mount.source.folder)
+}
+
 /** The service mounts something at the path already, or a folder of the volume above it. */
-const isCovered = (path: string, mounts: readonly Mount[], { folders }: Layout): boolean =>
-  mounts.some(
-    (mount) => mount.target === path || (folders.get(mount) && isBelow(path, mount.target)),
+const isCovered = (service: Service, path: string, layout: Layout): boolean =>
+  mountsOf(service, layout).some(
+    (mount) => mount.target === path || (layout.folders.get(mount) && isBelow(path, mount.target)),
   )
 
 function reportUnmounted(service: Service, path: string, fits: boolean): void {
   const { reader, role } = service
   if (role === 'init' || listPathsMountedByUser(service).includes(path)) return
-  reader.differ(fits ? 'image-volume' : 'image-volume-unfit', `${reader.service}:${show(path)}`)
+  reader.reportDifference(
+    fits ? 'image-volume' : 'image-volume-unfit',
+    `${reader.service}:${show(path)}`,
+  )
 }
 
-type VolumeMount = Mount & { source: { kind: 'volume' } }
+type ImageMount = Mount & { source: { kind: 'volume' } }
 
-const toMount = (service: Service, target: string): VolumeMount => ({
+const isImageMount = (mount: Mount): mount is ImageMount => mount.isOfImage === true
+
+const toMount = (service: Service, target: string): ImageMount => ({
   node: service.node,
   target,
   isReadOnly: false,
@@ -93,13 +99,11 @@ function listVolumePaths(service: Service, config: ImageConfig | undefined): str
     .slice(0, MAX_VOLUME_MOUNTS + 1)
 }
 
-function listInherited(
-  { reader, fields }: Service,
-  addedByService: ReadonlyMap<string, readonly VolumeMount[]>,
-): VolumeMount[] {
+/** `volumes_from` also shares the mounts that were added for the other service's image. */
+function listInherited({ reader, fields }: Service, { mounts }: Layout): ImageMount[] {
   return reader.list(fields.volumes_from).flatMap((node) => {
     const [name = '', mode] = reader.forDecision(node).split(':')
-    return (addedByService.get(name) ?? []).map((mount) => ({
+    return (mounts.get(name) ?? []).filter(isImageMount).map((mount) => ({
       ...mount,
       isReadOnly: mount.isReadOnly || mode === 'ro',
     }))
@@ -121,7 +125,7 @@ const listPathsInLock = (service: Service): string[] =>
 
 function wasInLastConversion(
   { reader, container }: Service,
-  { target, source }: VolumeMount,
+  { target, source }: ImageMount,
 ): boolean {
   const { mounts = [] } = reader.project.earlier ?? {}
   return (

@@ -20,7 +20,7 @@ export function convertImage(
     platform &&
     !/^(?:linux|(?:linux\/)?(?:amd64|x86_64)(?:\/v\d)?)$/.test(reader.forDecision(platform))
   )
-    reader.differ('platform')
+    reader.reportDifference('platform')
   const name = image ? reader.forManifest(image) : ''
   const reference = parseImageReference(name)
   if (build === undefined) {
@@ -37,7 +37,7 @@ export function convertImage(
   // On Docker Hub, a name that only this machine's Docker knows may be somebody else's image.
   const hasRegistry = reference !== undefined && /^[^/.:]+[.:][^/]*\//.test(name)
   const pushed = hasRegistry ? name : `REGISTRY/${container}:TAG`
-  reader.differ('build', describeBuild(reader, build, pushed, hasRegistry))
+  reader.reportDifference('build', describeBuild(reader, build, pushed, hasRegistry))
   if (hasRegistry) return { name }
   return { name: `${PLACEHOLDER_REGISTRY}/${container}:to-build`, flag: `${container}=${pushed}` }
 }

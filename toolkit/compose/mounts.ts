@@ -83,7 +83,7 @@ export function readMounts(
     if (isUnmountable(target) || /^\/(?:|dev|sys|proc.*)$/.test(target))
       return reader.refuse(mount.node, `A pod can mount nothing at ${show(target)}.`) ?? []
     if (mount.source.kind === 'memory' && mount.source.size)
-      reader.differ('ignored', `the size of ${reader.service}:${show(target)}`)
+      reader.reportDifference('ignored', `the size of ${reader.service}:${show(target)}`)
     return { ...mount, target }
   })
   // As in Compose, the later of two mounts at one path applies.
@@ -145,7 +145,7 @@ function splitVolume(reader: Reader, node: Node): Spec {
   if (parts.length > 3 || (parts.length > 1 && source === ''))
     reader.refuse(node, 'A mount must be written as SOURCE:TARGET or SOURCE:TARGET:ro.')
   if (!flags.every((flag) => PLAIN_OPTION.test(flag)))
-    reader.differ(
+    reader.reportDifference(
       'ignored',
       `the options of ${reader.service}:${show(reader.forManifest(node, target))}`,
     )
@@ -165,8 +165,8 @@ function findVolume(
   const { driver, driver_opts, external, labels } = reader.fields(definition, VOLUME_KEYS)
   const option = (key: string): Node | undefined => driver_opts?.entries?.get(key)
   const device = option('device')
-  if (labels) reader.differ('ignored', `volumes.${name}.labels`)
-  if (external?.entries || reader.flag(external)) reader.differ('external', name)
+  if (labels) reader.reportDifference('ignored', `volumes.${name}.labels`)
+  if (external?.entries || reader.flag(external)) reader.reportDifference('external', name)
   if (reader.forDecision(option('type')) === 'tmpfs')
     return {
       kind: 'memory',
@@ -194,9 +194,9 @@ function findLocal(reader: Reader, node: Node, template: string): Source | undef
   // A value of .env stays out of messages and of the folder's name.
   const spelled = secrets.render(template, ({ name }) => `$${name}`)
   const written = show(revealed === '~' && node.text ? node.text : spelled)
-  if (DSTACK_SOCKET.test(path)) return void reader.differ('dstack')
-  if (ROFL_SOCKET.test(path)) return void reader.differ('rofl')
-  if (TIME_ZONE.test(path)) return void reader.differ('time-zone')
+  if (DSTACK_SOCKET.test(path)) return void reader.reportDifference('dstack')
+  if (ROFL_SOCKET.test(path)) return void reader.reportDifference('rofl')
+  if (TIME_ZONE.test(path)) return void reader.reportDifference('time-zone')
   if (/\/(?:docker|podman|containerd)\.sock$/.test(path))
     return reader.refuse(node, `${written} is Docker’s socket, and a pod has no Docker.`)
   if (revealed.startsWith('~') || !isInProject(reader, path)) {
@@ -219,7 +219,7 @@ function findLocal(reader: Reader, node: Node, template: string): Source | undef
 function readTmpfs({ reader, container }: Service, node: Node): Mount {
   const [target = '', options = ''] = reader.forManifest(node).split(':')
   if (options.split(',').some((one) => !/^(?:|rw|size=.*)$/.test(one)))
-    reader.differ('ignored', `the options of ${reader.service}:${show(target)}`)
+    reader.reportDifference('ignored', `the options of ${reader.service}:${show(target)}`)
   const size = sizeIn(reader, node, options)
   return {
     node,
@@ -263,7 +263,10 @@ function readGrant(reader: Reader, node: Node, definitions: Node | undefined): M
     : undefined
   if (mode && bits === undefined) reader.refuse(mode, 'mode must be octal, such as 0440.')
   if (uid || gid)
-    reader.differ('ignored', `the owner of ${reader.service}:${show(path)}, which all can read`)
+    reader.reportDifference(
+      'ignored',
+      `the owner of ${reader.service}:${show(path)}, which all can read`,
+    )
   const permissions = ((bits ?? 0) & 0o777) | (uid || gid ? 0o444 : 0)
   return { node, target: path, isReadOnly: true, source: { kind, definition, mode: permissions } }
 }

@@ -65,11 +65,11 @@ export function checkPublicFile(reader: Reader, mounted: MountedText): boolean {
   const first = mentions.find(({ isCode }) => !isCode)
   if (first === undefined) {
     for (const { name } of mentions.slice(0, 1))
-      reader.differ('placeholder-code', `${placeholderOf(name)} in ${file}`)
+      reader.reportDifference('placeholder-code', `${placeholderOf(name)} in ${file}`)
     return mentions.length > 0
   }
   if (!reader.enforces('file-placeholders')) {
-    reader.differ('literal-placeholder', `${placeholderOf(first.name)} in ${file}`)
+    reader.reportDifference('literal-placeholder', `${placeholderOf(first.name)} in ${file}`)
     return true
   }
   for (const { name, line, isExact, isCode } of mentions) {
@@ -89,7 +89,7 @@ export function checkPublicFile(reader: Reader, mounted: MountedText): boolean {
       refuse(
         `has ${found}, but ${name} of .env is sealed under another name. Rename the variable, in .env and in the file.`,
       )
-    else if (!isSecret(name)) reader.differ('placeholder-unset', `${found} in ${file}`)
+    else if (!isSecret(name)) reader.reportDifference('placeholder-unset', `${found} in ${file}`)
   }
   return false
 }

@@ -3,9 +3,9 @@ import { posix } from 'node:path'
 import type { EarlierMount } from './earlier-mounts.ts'
 import type { File } from './files.ts'
 import { CLAIM_VOLUME, type Mount } from './mounts.ts'
-import { type Reader, show } from './reader.ts'
+import { show } from './reader.ts'
 import { mountId } from './sealing.ts'
-import { toLabel, uniqueName } from './services.ts'
+import { type Service, toLabel, uniqueName } from './services.ts'
 
 export type VolumeMount = { name: string; mountPath: string; subPath?: string; readOnly?: true }
 /** @param place - `CONTAINER:PATH` of a mount or a file. It gets the name that it had in the last conversion. */
@@ -20,6 +20,9 @@ export class PodVolumes {
   readonly volumes: object[] = []
   /** By key of the ConfigMap. */
   readonly files: Map<string, File> = new Map()
+  /** The number of mounted files, by container. */
+  readonly fileCounts: Map<string, number> = new Map()
+  /** The *claim* is the pod's one persistent volume. */
   hasClaim = false
 
   readonly #app: string
@@ -58,8 +61,15 @@ export class PodVolumes {
   }
 
   /** Puts the files of a mount into the ConfigMap. @returns The container's mount, unless it has no files. */
-  addFiles(reader: Reader, { node, target }: Mount, files: readonly File[]): VolumeMount[] {
+  addFiles(
+    { reader, container }: Service,
+    { node, target }: Mount,
+    files: readonly File[],
+  ): VolumeMount[] {
+    this.fileCounts.set(container, (this.fileCounts.get(container) ?? 0) + files.length)
     if (files.length === 0) return []
+
+    // `refuse` records an obstacle, and the conversion goes on.
     const basename = posix.basename(target)
     if (!/^[\w.-]+$/.test(basename))
       reader.refuse(node, `The last part of ${show(target)} may have only letters, digits and ._-`)

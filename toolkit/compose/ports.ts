@@ -49,15 +49,16 @@ export function convertPorts(
     return { name: reader.service, ports: service.role === 'init' ? [] : ports }
   })
   for (const { port, names } of findSharedPorts(listeners))
-    root.differ('shared-port', `${port} (${names.join(', ')})`)
+    root.reportDifference('shared-port', `${port} (${names.join(', ')})`)
   const exposed = open.filter((one) => !isBehindSidecar(root, one))
   for (const { service, port, target, protocol } of exposed)
-    root.differ(
+    root.reportDifference(
       'open',
       `${port}${protocol === 'tcp' ? '' : '/udp'} to ${service.reader.service}:${target}`,
     )
-  for (const { port, protocol } of open) if (protocol === 'udp') root.differ('udp', String(port))
-  if (open.length === 0) root.differ('closed')
+  for (const { port, protocol } of open)
+    if (protocol === 'udp') root.reportDifference('udp', String(port))
+  if (open.length === 0) root.reportDifference('closed')
   return open
 }
 
@@ -96,9 +97,10 @@ function readPorts(
   if (protocol !== 'tcp' && protocol !== 'udp')
     return reader.refuse(node, 'A pod opens only TCP and UDP ports.') ?? []
   const isOpen = isReachable && !LOOPBACK.test(address)
-  if (!isReachable) reader.differ('isolated', `${reader.service}:${target}`)
-  else if (!isOpen) reader.differ('loopback', `${reader.service}:${target}`)
-  else if (!ANY_ADDRESS.test(address)) reader.differ('any-address', `${reader.service}:${target}`)
+  if (!isReachable) reader.reportDifference('isolated', `${reader.service}:${target}`)
+  else if (!isOpen) reader.reportDifference('loopback', `${reader.service}:${target}`)
+  else if (!ANY_ADDRESS.test(address))
+    reader.reportDifference('any-address', `${reader.service}:${target}`)
   return targets.map((one, at) => ({ port: ports[at] ?? one, target: one, protocol, isOpen }))
 }
 
@@ -108,7 +110,7 @@ function readMapping(reader: Reader, node: Node): Mapping {
   // `docker compose config` gives every port the default mode.
   for (const one of Object.values(others))
     if (one.key !== 'mode' || reader.forDecision(one) !== 'ingress')
-      reader.differ('ignored', reader.place(`ports.${one.key}`))
+      reader.reportDifference('ignored', reader.place(`ports.${one.key}`))
   const textOf = (one: Node | undefined): string =>
     one ? reader.forManifest({ ...one, key: node.key }) : ''
   return {

@@ -56,66 +56,66 @@ export function loadPrivateFiles(
   addSealedValues(scratch, findings)
 }
 
-function addEnvFiles(reader: Reader, findings: Findings, services: Node | undefined): void {
-  const envFiles = reader
+function addEnvFiles(scratch: Reader, findings: Findings, services: Node | undefined): void {
+  const envFiles = scratch
     .entries(services)
-    .flatMap((service) => reader.list(service.entries?.get('env_file')))
+    .flatMap((service) => scratch.list(service.entries?.get('env_file')))
     // An entry is `app.env` or `{ path: app.env }`.
-    .flatMap((node) => projectPathOf(reader, node.entries ? node.entries.get('path') : node) ?? [])
+    .flatMap((node) => projectPathOf(scratch, node.entries ? node.entries.get('path') : node) ?? [])
 
-  for (const path of new Set([reader.resolve('.env'), ...envFiles])) {
-    addPrivateText(reader, findings, path)
-    for (const [name, value] of reader.variablesIn(reader.project.entry(path), path))
+  for (const path of new Set([scratch.resolve('.env'), ...envFiles])) {
+    addPrivateText(scratch, findings, path)
+    for (const [name, value] of scratch.variablesIn(scratch.project.entry(path), path))
       addIfCredential(findings, name, value)
   }
 }
 
-function addSecretFiles(reader: Reader, findings: Findings, secrets: Node | undefined): void {
-  for (const { key, entries } of reader.entries(secrets)) {
-    const path = projectPathOf(reader, entries?.get('file'))
+function addSecretFiles(scratch: Reader, findings: Findings, secrets: Node | undefined): void {
+  for (const { key, entries } of scratch.entries(secrets)) {
+    const path = projectPathOf(scratch, entries?.get('file'))
     if (path === undefined) continue
-    const text = addPrivateText(reader, findings, path)
+    const text = addPrivateText(scratch, findings, path)
     addIfCredential(findings, key, text.trim())
 
     // The path may be a folder, which is sealed as a whole. An app with an older `strict` skips its files here.
-    if (!reader.enforces('file-answers')) continue
-    for (const relative of walkFolder(reader, path).files) {
+    if (!scratch.enforces('file-answers')) continue
+    for (const relative of walkFolder(scratch, path).files) {
       const file = posix.join(path, relative)
       for (const name of namesOfFile(file))
-        addIfCredential(findings, name, addPrivateText(reader, findings, file).trim())
+        addIfCredential(findings, name, addPrivateText(scratch, findings, file).trim())
     }
   }
 }
 
 function addListedFiles(
-  reader: Reader,
+  scratch: Reader,
   findings: Findings,
   kind: 'configs' | 'secrets',
   definitions: Node | undefined,
 ): void {
-  for (const { key, entries } of reader.entries(definitions)) {
+  for (const { key, entries } of scratch.entries(definitions)) {
     findings.listedNames.add(key)
-    const path = projectPathOf(reader, entries?.get('file'))
+    const path = projectPathOf(scratch, entries?.get('file'))
     if (path !== undefined) findings.listed.set(path, kind)
   }
 }
 
 /** The files under `secrets` that no service names. */
 function addStraySecrets(
-  reader: Reader,
+  scratch: Reader,
   findings: Findings,
   services: Node | undefined,
   secrets: Node | undefined,
 ): void {
-  const granted = reader
+  const granted = scratch
     .entries(services)
-    .flatMap((service) => reader.list(service.entries?.get('secrets')))
-    .map((node) => reader.forDecision(node.entries?.get('source') ?? node))
+    .flatMap((service) => scratch.list(service.entries?.get('secrets')))
+    .map((node) => scratch.forDecision(node.entries?.get('source') ?? node))
 
-  for (const { key, entries } of reader.entries(secrets)) {
+  for (const { key, entries } of scratch.entries(secrets)) {
     const file = entries?.get('file')
-    const path = projectPathOf(reader, file)
-    const exists = path !== undefined && reader.project.entry(path).kind !== 'missing'
+    const path = projectPathOf(scratch, file)
+    const exists = path !== undefined && scratch.project.entry(path).kind !== 'missing'
     if (file && !granted.includes(key))
       findings.straySecrets.push({ node: file, path: exists ? path : undefined })
   }
@@ -127,19 +127,20 @@ function addSealedValues({ project }: Reader, findings: Findings): void {
   for (const { name, origins } of project.earlier?.locked ?? []) {
     const value = project.earlier?.sealed.get(name) ?? ''
     const isFile = origins.some((origin) => origin.startsWith(FILE_ORIGIN_PREFIX))
-    const isSealedFile = value.trim() !== '' && origins.some((origin) => sealedOrigins.has(origin))
-    if (isFile && !isSealedFile) continue
-
-    if (isFile) findings.privateTexts.add(value)
+    if (isFile) {
+      const isStillSealed = origins.some((origin) => sealedOrigins.has(origin))
+      if (!isStillSealed || value.trim() === '') continue
+      findings.privateTexts.add(value)
+    }
     addIfCredential(findings, name, value.trim())
   }
 }
 
 /** @returns The absolute path that the node names, if it lies in the project. */
-function projectPathOf(reader: Reader, node: Node | undefined): string | undefined {
+function projectPathOf(scratch: Reader, node: Node | undefined): string | undefined {
   if (node?.text === undefined) return undefined
-  const path = reader.resolve(reader.forDecision(node))
-  return isInProject(reader, path) ? path : undefined
+  const path = scratch.resolve(scratch.forDecision(node))
+  return isInProject(scratch, path) ? path : undefined
 }
 
 /** @returns The file's text, which is empty if it cannot be read. */

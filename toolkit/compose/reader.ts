@@ -136,11 +136,11 @@ export class Reader {
   /** An app with an older `strict` gets the message as a warning. */
   refuseIfStrict(rule: Check, node: Node, message: string): void {
     if (this.enforces(rule)) this.refuse(node, message)
-    else this.differ('tolerated', message)
+    else this.reportDifference('tolerated', message)
   }
 
   /** Records how the pod differs from the Compose file. `differences.ts` has the message of each kind. */
-  differ(kind: Difference, what: string = this.service): void {
+  reportDifference(kind: Difference, what: string = this.service): void {
     const { differences } = this.findings
     differences.set(kind, (differences.get(kind) ?? new Set()).add(what))
   }
@@ -152,7 +152,8 @@ export class Reader {
 
   /** Says that the keys have no effect in a pod. */
   ignore(...nodes: readonly (Node | undefined)[]): void {
-    for (const node of nodes) if (node !== undefined) this.differ('ignored', this.place(node.key))
+    for (const node of nodes)
+      if (node !== undefined) this.reportDifference('ignored', this.place(node.key))
   }
 
   /** The entries of a map whose keys the user chooses. */
@@ -223,7 +224,7 @@ export class Reader {
         // With a value, the text would be another one.
         if (value === '') this.secrets.forDecision(marker)
       },
-      onUnset: (name) => this.differ('unset', show(name)),
+      onUnset: (name) => this.reportDifference('unset', show(name)),
       onFault: (message) => this.refuse(node, message),
     })
   }
@@ -244,7 +245,7 @@ export class Reader {
           ) ?? ''
         )
       this.findings.publicNames.add(name)
-      if (value !== '') this.differ('public', `${name} in ${this.place(node.key)}`)
+      if (value !== '') this.reportDifference('public', `${name} in ${this.place(node.key)}`)
       return value
     })
   }

@@ -1,4 +1,12 @@
-/** Writes a template as the value of a variable or a pinned file, with its secrets by name. @module */
+/**
+ * Writes the value of a variable or a mounted file for the manifest, with its secrets by name.
+ *
+ * - A *template* is a text with a marker in the place of each secret (`secrets.ts`).
+ * - A *reference*, `sealed.NAME`, stands for a whole value that is sealed (encrypted for the app).
+ * - A *placeholder*, `${sealed.NAME}`, stands for a secret inside a public text. The *guard*, a
+ *   program in the pod, fills it in before the container's command starts.
+ * @module
+ */
 import {
   findPlaces,
   fitsPlace,
@@ -33,54 +41,64 @@ export const escapeDollars = (text: string): string =>
 
 export const mountId = (service: string, path: string): string => `${toLabel(service)}:${path}`
 
-/**
- * @param template - A text with a marker for each secret.
- * @returns `sealed.NAME` if the whole value is sealed, or a public text with a placeholder for each secret.
- */
+/** @returns A reference, or a public text with a placeholder for each secret. */
 export function formatValue(reader: Reader, template: string, target: Target): string {
-  const { secrets } = reader
-  const { kind, node, name, source } = target
+  checkPlaintext(reader, template, target)
+
+  const soleSecret = findSoleSecret(reader, template)
+  if (soleSecret !== undefined) {
+    checkSecret(reader, soleSecret, target, 'whole-value')
+    return formatReference(reader, soleSecret, target)
+  }
+
+  const embedded = reader.secrets.listIn(template)
+  for (const secret of embedded) checkSecret(reader, secret, target, 'inside-text')
+
   const place = describePlace(reader, target)
-
-  // Reports what cannot work in a pod: Docker's DNS address, or a hand-written ${sealed.NAME}.
-  const plaintext = secrets.forSealing(template)
-  checkResolver(reader, source ?? place, plaintext)
-  if (kind === 'variable') checkInterpolated(reader, node, place, plaintext)
-
-  const used = secrets.listIn(template)
-  const [first] = used
-  const textAroundSecrets = secrets.render(template, () => '')
-  const isExactlyOneSecret = used.length === 1 && textAroundSecrets === ''
-  for (const secret of used) checkSecret(reader, secret, target, isExactlyOneSecret)
-  if (first !== undefined && isExactlyOneSecret) return formatReference(reader, first, target)
-
   const withoutEmpty = dropEmptySecrets(reader, template, place)
-  // A file that has been sealed stays sealed: the text around its secrets may be private too.
-  const wasSealed =
-    kind === 'file' &&
-    used.length > 0 &&
-    reader.findings.sealedFiles.has(mountId(reader.service, name))
-  if (wasSealed) return sealWholeText(reader, withoutEmpty, target)
-  if (canGuardFill(reader, withoutEmpty, kind))
-    return formatPublicText(reader, withoutEmpty, target)
-
-  reader.differ('sealed-whole', place)
+  // In a sealed file, the text around the secrets may be private too.
+  const mustStaySealed = embedded.length > 0 && isRecordedAsSealedFile(reader, target)
+  if (!mustStaySealed) {
+    if (canGuardFill(reader, withoutEmpty, target.kind))
+      return formatPublicText(reader, withoutEmpty, target)
+    // The user expects a public text, and is told why it is sealed instead.
+    reader.reportDifference('sealed-whole', place)
+  }
   return sealWholeText(reader, withoutEmpty, target)
 }
+
+/** Reports what cannot work in a pod: Docker's DNS address, or a hand-written placeholder. */
+function checkPlaintext(reader: Reader, template: string, target: Target): void {
+  const place = describePlace(reader, target)
+  const plaintext = reader.secrets.toPlaintext(template)
+  checkResolver(reader, target.source ?? place, plaintext)
+  if (target.kind === 'variable') checkInterpolated(reader, target.node, place, plaintext)
+}
+
+/** The secret, if the template is one secret and nothing else. */
+function findSoleSecret({ secrets }: Reader, template: string): Secret | undefined {
+  const used = secrets.listIn(template)
+  const textAroundSecrets = secrets.render(template, () => '')
+  return used.length === 1 && textAroundSecrets === '' ? used[0] : undefined
+}
+
+/** The record covers both the earlier conversions and this one so far. */
+const isRecordedAsSealedFile = ({ findings, service }: Reader, { kind, name }: Target): boolean =>
+  kind === 'file' && findings.sealedFiles.has(mountId(service, name))
 
 const describePlace = (reader: Reader, { kind, name }: Target): string =>
   kind === 'file' ? `${reader.service}:${show(name)}` : reader.place(name)
 
-/** @param isWhole - The secret is the target's whole value. */
+/** `refuse` does not throw: it records an obstacle, and the conversion goes on. */
 function checkSecret(
   reader: Reader,
   secret: Secret,
   { node, name }: Target,
-  isWhole: boolean,
+  position: 'whole-value' | 'inside-text',
 ): void {
   const { project } = reader
   if (secret.value?.includes(MARK)) reader.refuse(node, `${show(secret.name)} has a NUL byte.`)
-  else if (isWallet(secret) && !isWhole)
+  else if (isWallet(secret) && position === 'inside-text')
     reader.refuse(
       node,
       `The wallet cannot stand inside ${show(name)}. Pass MNEMONIC as a whole variable.`,
@@ -94,9 +112,9 @@ function checkSecret(
 
 function formatReference(reader: Reader, secret: Secret, target: Target): string {
   const place = describePlace(reader, target)
-  if (isWallet(secret)) reader.differ('wallet', place)
+  if (isWallet(secret)) reader.reportDifference('wallet', place)
   else if (target.kind === 'variable' && secret.value !== secret.value?.trim())
-    reader.differ('trimmed', place)
+    reader.reportDifference('trimmed', place)
   return `sealed.${reader.secrets.nameOf(secret)}`
 }
 
@@ -105,7 +123,7 @@ function dropEmptySecrets(reader: Reader, template: string, place: string): stri
   const { secrets } = reader
   return secrets.render(template, (secret) => {
     if (secret.value !== '') return secrets.mark(secret)
-    reader.differ('empty-secret', `${show(secret.name)} in ${place}`)
+    reader.reportDifference('empty-secret', `${show(secret.name)} in ${place}`)
     // Yields '', and records for the lock file that the manifest depends on this variable.
     return secrets.forDecision(secrets.mark(secret))
   })
@@ -114,7 +132,7 @@ function dropEmptySecrets(reader: Reader, template: string, place: string): stri
 function sealWholeText(reader: Reader, template: string, target: Target): string {
   const secret = {
     name: target.wholeName,
-    value: reader.secrets.forSealing(template),
+    value: reader.secrets.toPlaintext(template),
     origin: textOrigin(`${reader.service} ${target.name}`),
     source: describePlace(reader, target),
     parts: listParts(reader, template),
@@ -132,9 +150,9 @@ function formatPublicText(reader: Reader, template: string, target: Target): str
   )
 
   const place = describePlace(reader, target)
-  if (isSealed(text)) reader.differ('sealed-text', place)
+  if (isSealed(text)) reader.reportDifference('sealed-text', place)
   else if (holdsCredential(kind === 'variable' ? name : '', text))
-    reader.differ(credentialKind(reader, target), source ?? place)
+    reader.reportDifference(credentialKind(reader, target), source ?? place)
   return text
 }
 

@@ -29,8 +29,8 @@ export type Secrets = {
     onSecret: (secret: Secret) => string,
     onText?: (text: string) => string,
   ) => string
-  /** The text, as the value of a secret. */
-  forSealing: (template: string) => string
+  /** The text with each secret's value filled in. It may be checked or sealed, but never published. */
+  toPlaintext: (template: string) => string
   /** The text, which must not become public. The lock file lists its variables as `decisive`. */
   forDecision: (template: string) => string
   /** The name under which the secret is sealed. Call it only for a secret that must be sealed. */
@@ -65,7 +65,7 @@ export function createSecrets(names: ReadonlyMap<string, string>): Secrets {
     listIn: (template) =>
       template.split(MARK).flatMap((part, at) => (at % 2 === 1 && marked[Number(part)]) || []),
     render,
-    forSealing: (template) => render(template, ({ value = '' }) => value),
+    toPlaintext: (template) => render(template, ({ value = '' }) => value),
     forDecision: (template) =>
       render(template, ({ origin, value = '' }) => {
         decisive.add(dotenvNameOf(origin) ?? origin)

@@ -36,7 +36,8 @@ export function listServices(root: Reader, nodes: readonly Node[]): Service[] {
     if (!/^[\w.-]+$/.test(node.key))
       reader.refuse(node, 'A service’s name has only letters, digits and ._-')
     const container = uniqueName(toLabel(node.key), labels)
-    if (container !== node.key) reader.differ('renamed', `${container} for ${reader.service}`)
+    if (container !== node.key)
+      reader.reportDifference('renamed', `${container} for ${reader.service}`)
     const fields = readServiceFields(reader, node)
     const service = { name: node.key, container, node, fields, reader }
     services.set(node.key, { ...service, role: 'main', mustBeHealthy: false, dependencies: [] })
@@ -76,7 +77,7 @@ function isActive(reader: Reader, { entries }: Node): boolean {
   const isChosen = profiles.length === 0 || [...profiles, '*'].some((one) => wanted.includes(one))
   if (isChosen && (replicas?.text === undefined || reader.forDecision(replicas) !== '0'))
     return true
-  reader.differ('profiles')
+  reader.reportDifference('profiles')
   return false
 }
 
@@ -96,7 +97,8 @@ function listDependencies({ reader, fields }: Service): Dependency[] {
           'required',
           'restart',
         ])
-        if (reader.flag(restart)) reader.differ('ignored', reader.place('depends_on.restart'))
+        if (reader.flag(restart))
+          reader.reportDifference('ignored', reader.place('depends_on.restart'))
         const text = condition ? reader.forDecision(condition) : 'service_started'
         if (!CONDITIONS.includes(text))
           reader.refuse(node, `condition must be one of ${CONDITIONS.join(', ')}.`)

@@ -69,7 +69,7 @@ export function convertSecurity(
   let isConfined = false
   for (const option of reader.list(security_opt))
     if (/^no-new-privileges(?:[:=]true)?$/.test(reader.forDecision(option))) isConfined = true
-    else reader.differ('ignored', `${reader.place(option.key)} ${show(option.text)}`)
+    else reader.reportDifference('ignored', `${reader.place(option.key)} ${show(option.text)}`)
   const context = {
     ...(user && convertUser(reader, user, image)),
     ...(reader.flag(read_only) && { readOnlyRootFilesystem: true }),
@@ -117,11 +117,14 @@ export function addPodSettings(
     if ((pod.sysctls.get(name) ?? value) !== value)
       reader.refuse(node, `Another service gives ${node.key} another value, and a pod has one.`)
     pod.sysctls.set(name, value)
-    reader.differ('shared-settings', `${reader.place('sysctls')} (which the nodes must allow)`)
+    reader.reportDifference(
+      'shared-settings',
+      `${reader.place('sysctls')} (which the nodes must allow)`,
+    )
   }
   for (const node of reader.list(group_add)) {
     pod.groups.add(reader.count(node))
-    reader.differ('shared-settings', reader.place(node.key))
+    reader.reportDifference('shared-settings', reader.place(node.key))
   }
   if (stop_grace_period)
     pod.graceSeconds = Math.max(pod.graceSeconds ?? 0, reader.seconds(stop_grace_period))
@@ -146,7 +149,7 @@ export function convertResources(
 ): object | undefined {
   const { replicas = scale, resources, ...others } = reader.fields(deploy, DEPLOY_KEYS)
   reader.ignore(...Object.values(others).map((one) => ({ ...one, key: `deploy.${one.key}` })))
-  if (Number(reader.forDecision(replicas)) > 1) reader.differ('replicas')
+  if (Number(reader.forDecision(replicas)) > 1) reader.reportDifference('replicas')
   const { limits, reservations } = reader.fields(resources, ['limits', 'reservations'])
   const memoryOf = (node: Node | undefined, otherwise: Node | undefined): object | undefined => {
     const keys = ['memory', 'cpus', 'pids', 'devices', 'generic_resources'] as const

@@ -32,7 +32,7 @@ export function orderDependencies(services: readonly Service[]): Service[] {
  */
 export function reportOrder(services: readonly Service[]): void {
   const first = orderDependencies(services)
-  for (const { reader } of first) reader.differ('order')
+  for (const { reader } of first) reader.reportDifference('order')
   const blocking = first.filter(isBlocking).map(({ reader }) => reader.service)
   const waitInCompose = new Set<Service>()
   for (const service of services) {
@@ -40,7 +40,7 @@ export function reportOrder(services: readonly Service[]): void {
     if (dependencies.some((one) => isBlocking(one) || waitInCompose.has(one)))
       waitInCompose.add(service)
     else if (role === 'main' && blocking.length > 0)
-      reader.differ('held-up', `${reader.service} waits for ${blocking.join(' and ')}`)
+      reader.reportDifference('held-up', `${reader.service} waits for ${blocking.join(' and ')}`)
   }
 }
 
@@ -63,6 +63,6 @@ export function reportRestarts(service: Service, image: ImageConfig | undefined)
     ? !isServer
     : policy !== '' && !publishesPorts
   const mightBeJob = policy !== '' || !isServer
-  if (isProbablyJob) reader.differ('job-restarts')
-  else if (mightBeJob) reader.differ('restart')
+  if (isProbablyJob) reader.reportDifference('job-restarts')
+  else if (mightBeJob) reader.reportDifference('restart')
 }

@@ -16,8 +16,8 @@ export type Variables = Map<string, { node: Node; template: string }>
 export function loadDotenv(reader: Reader): void {
   const values = reader.variablesIn(reader.project.entry(reader.resolve(DOTENV)), DOTENV, {
     outer: (name) => void reader.lookUpPrivately(name),
-    onUnset: (line) => reader.differ('dollar', `${DOTENV}, line ${line}`),
-    onDoubtfulName: (line) => reader.differ('maybe-key', `${DOTENV}, line ${line}`),
+    onUnset: (line) => reader.reportDifference('dollar', `${DOTENV}, line ${line}`),
+    onDoubtfulName: (line) => reader.reportDifference('maybe-key', `${DOTENV}, line ${line}`),
   })
   for (const [name, value] of values)
     reader.dotenv.set(name, { value, marker: reader.secrets.mark(dotenvSecret(name, value)) })
@@ -54,7 +54,7 @@ export function readVariables(
     const { template } = own.findLast((one) => one.name === name) ?? {}
     return (
       reader.lookUpPrivately(name) ??
-      (template === undefined ? undefined : reader.secrets.forSealing(template))
+      (template === undefined ? undefined : reader.secrets.toPlaintext(template))
     )
   }
   for (const node of reader.list(env_file)) {
@@ -70,7 +70,7 @@ export function readVariables(
     if (template !== undefined) variables.set(name, { node, template })
     else {
       variables.delete(name)
-      reader.differ('not-passed', reader.place(name))
+      reader.reportDifference('not-passed', reader.place(name))
     }
   return variables
 }
@@ -95,10 +95,10 @@ function readEnvFile(
   const found = reader.variablesIn(entry, source, {
     ...options,
     isRaw: format !== undefined,
-    onUnset: (line) => reader.differ('dollar', `${source}, line ${line}`),
+    onUnset: (line) => reader.reportDifference('dollar', `${source}, line ${line}`),
     // `loadDotenv` has checked the names of `.env`.
     ...(location.id !== DOTENV && {
-      onDoubtfulName: (line) => reader.differ('maybe-key', `${source}, line ${line}`),
+      onDoubtfulName: (line) => reader.reportDifference('maybe-key', `${source}, line ${line}`),
     }),
   })
   reader.record(location, {
@@ -118,7 +118,7 @@ export function formatVariables(
   return [...variables].flatMap(([name, { node, template }]) => {
     const used = secrets.listIn(template)
     if (used.some((one) => !isWallet(one) && project.controlsApp(one.name, one.value ?? ''))) {
-      reader.differ('controls-app', reader.place(name))
+      reader.reportDifference('controls-app', reader.place(name))
       return []
     }
     if (!(template.includes(MARK) ? /^[\w.-]+$/ : /^[!-<>-~]+$/).test(name))
@@ -129,7 +129,7 @@ export function formatVariables(
     const wholeName = `${reader.service.toUpperCase()}_${name}`
     const value = formatValue(reader, template, { kind: 'variable', node, name, wholeName })
     if (used.length > 0 && powerOf(name) === 'loads')
-      reader.differ('runtime-setting', reader.place(name))
+      reader.reportDifference('runtime-setting', reader.place(name))
     return { name, value }
   })
 }

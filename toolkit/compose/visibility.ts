@@ -14,7 +14,11 @@ const PRIVATE_KEY = /-----BEGIN [A-Z ]{0,32}PRIVATE KEY|AGE-SECRET-KEY-/
 const SECRETS_FOLDER = /(?:^|\/)\.?secrets\//
 
 /** @returns `undefined` if nobody has said yet whether the file is public. */
-export function findAnswer(reader: Reader, file: LocalFile, text: string): Answer | undefined {
+export function decideVisibility(
+  reader: Reader,
+  file: LocalFile,
+  text: string,
+): Answer | undefined {
   const { project, findings, service } = reader
   const asksUser = reader.enforces('file-answers')
   const lists = [...findings.listed].filter(([path]) => asksUser || path !== file.path)
@@ -29,7 +33,7 @@ export function findAnswer(reader: Reader, file: LocalFile, text: string): Answe
     [file.id, mountId(service, file.target)].some((one) => findings.sealedFiles.has(one)) ||
     (asksUser && project.earlier?.sealedPaths?.includes(file.path))
   if (wasSealed || isKeyFile(reader, file, text)) {
-    if (isConfig) reader.differ('sealed-config', file.written)
+    if (isConfig) reader.reportDifference('sealed-config', file.written)
     return 'sealed'
   }
   const isKnown = asksUser ? wasPublic(reader, file, text) : !isNewSource(reader, file)
@@ -77,7 +81,7 @@ export function checkStraySecrets(reader: Reader): void {
     const message = `${show(node.text)} under "secrets" ${fault}.`
     // An existing file may serve a build, or a service of another profile.
     if (hasNewText && !mayPublish && !exists) reader.refuseIfStrict('file-answers', node, message)
-    else reader.differ('tolerated', message)
+    else reader.reportDifference('tolerated', message)
   }
 }
 

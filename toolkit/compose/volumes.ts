@@ -1,7 +1,12 @@
-/** The services' mounts as volumes of the pod: one claim, one ConfigMap, and folders in memory. @module */
+/**
+ * The services' mounts as volumes of the pod. Data goes into folders of the *claim*, the pod's one
+ * persistent volume. Files are *pinned*: written into one ConfigMap. A tmpfs stays in memory.
+ * A `Mount` is Compose's, and a `VolumeMount` is what a container of the pod gets for it.
+ * @module
+ */
 import type { EarlierMount } from './earlier-mounts.ts'
 import { type File, readDefinedFile, readLocalFile, readLocalFolder } from './files.ts'
-import { addImageVolumes, type ReadImage } from './image-volumes.ts'
+import { addImageVolumesTo, type Layout, type ReadImage } from './image-volumes.ts'
 import { CLAIM_VOLUME, type Definitions, type Mount, readMounts } from './mounts.ts'
 import { PodVolumes, type VolumeMount } from './pod-volumes.ts'
 import { type Reader, show } from './reader.ts'
@@ -16,12 +21,12 @@ type Folders = Map<Mount, string | undefined>
 type Local = Extract<Mount['source'], { kind: 'local' }>
 
 export type Storage = {
-  mounts: Map<Service, VolumeMount[]>
+  volumeMounts: Map<Service, VolumeMount[]>
   volumes: object[]
   /** By key of the ConfigMap. */
   files: Map<string, File>
   /** The number of files, by container. */
-  pinned: Map<string, number>
+  fileCounts: Map<string, number>
   hasClaim: boolean
   imageVolumes: string[]
 }
@@ -39,26 +44,37 @@ export function convertVolumes(
   appName: string,
 ): Storage {
   const services = [...images.keys()]
-  const composeMounts = new Map<string, Mount[]>()
+  const mounts = readServiceMounts(services, definitions)
+  // Before the images add their mounts: only those of the Compose file keep their earlier names.
+  const pod = new PodVolumes(appName, listRemainingMounts(root, services, mounts))
+
+  const layout: Layout = { mounts, folders: assignFolders(services, mounts) }
+  const imageVolumes = addImageVolumesTo(layout, images)
+
+  const volumeMounts = new Map<Service, VolumeMount[]>()
   for (const service of services)
-    composeMounts.set(service.name, readMounts(service, definitions, composeMounts))
+    volumeMounts.set(service, addServiceVolumesTo(pod, service, layout))
 
-  const pod = new PodVolumes(appName, listRemainingMounts(root, services, composeMounts))
-  const folders = assignFolders(services, composeMounts)
-  // This adds to both maps.
-  const imageVolumes = addImageVolumes(images, { mounts: composeMounts, folders })
-
-  const mounts = new Map<Service, VolumeMount[]>()
-  const fileCounts = new Map<string, number>()
-  for (const service of services) {
-    const serviceMounts = composeMounts.get(service.name) ?? []
-    mounts.set(service, convertMounts(service, serviceMounts, folders, pod, fileCounts))
+  const storage: Storage = {
+    volumeMounts,
+    volumes: pod.volumes,
+    files: pod.files,
+    fileCounts: pod.fileCounts,
+    hasClaim: pod.hasClaim,
+    imageVolumes,
   }
-
-  const { volumes, files, hasClaim } = pod
-  const storage = { mounts, volumes, files, pinned: fileCounts, hasClaim, imageVolumes }
   reportSharedClaim(root, services, storage)
   return storage
+}
+
+function readServiceMounts(
+  services: readonly Service[],
+  definitions: Definitions,
+): Layout['mounts'] {
+  const readSoFar = new Map<string, Mount[]>()
+  for (const service of services)
+    readSoFar.set(service.name, readMounts(service, definitions, readSoFar))
+  return readSoFar
 }
 
 /** The mounts of the last conversion that the Compose file still has. They keep their names. */
@@ -81,14 +97,11 @@ function assignFolders(services: readonly Service[], mounts: ServiceMounts): Fol
   return folders
 }
 
-/** Adds the service's volumes to `pod`, and the number of its files to `fileCounts`. */
-function convertMounts(
-  { reader, container }: Service,
-  mounts: readonly Mount[],
-  folders: Folders,
-  pod: PodVolumes,
-  fileCounts: Storage['pinned'],
-): VolumeMount[] {
+/** @returns The `volumeMounts` of the service's container. */
+function addServiceVolumesTo(pod: PodVolumes, service: Service, layout: Layout): VolumeMount[] {
+  const { reader } = service
+  const { folders } = layout
+  const mounts = layout.mounts.get(service.name) ?? []
   return mounts.flatMap((mount): VolumeMount[] => {
     const { target: mountPath, source } = mount
     const outer = mounts.find(
@@ -105,13 +118,11 @@ function convertMounts(
 
     const subPath = folders.get(mount)
     if (subPath !== undefined) {
-      reader.differ('volume', `${reader.service}:${show(mountPath)}`)
+      reader.reportDifference('volume', `${reader.service}:${show(mountPath)}`)
       return [{ name: pod.addClaim(), mountPath, subPath, ...readOnly }]
     }
 
-    const files = readFiles(reader, mount)
-    fileCounts.set(container, (fileCounts.get(container) ?? 0) + files.length)
-    return pod.addFiles(reader, mount, files)
+    return pod.addFiles(service, mount, readFiles(reader, mount))
   })
 }
 
@@ -122,11 +133,11 @@ function reportSharedClaim(root: Reader, services: readonly Service[], storage: 
   )
   if (users.length > 1 || users[0]?.role === 'sidecar')
     for (const { reader } of users)
-      reader.differ(root.project.isOwnHosts ? 'own-hosts' : 'peer-only')
+      reader.reportDifference(root.project.isOwnHosts ? 'own-hosts' : 'peer-only')
 }
 
-export const mountsClaim = ({ mounts }: Storage, service: Service): boolean =>
-  mounts.get(service)?.some(({ name }) => name === CLAIM_VOLUME) === true
+export const mountsClaim = ({ volumeMounts }: Storage, service: Service): boolean =>
+  volumeMounts.get(service)?.some(({ name }) => name === CLAIM_VOLUME) === true
 
 /**
  * A local folder is either data, which gets a folder of the persistent volume, or configuration,
@@ -166,9 +177,9 @@ function assignFolder(reader: Reader, mount: Mount, all: readonly Mount[]): stri
     reader.record(source, { kind: 'empty' })
   }
 
-  if (isFilled) reader.differ('not-copied', source.written)
+  if (isFilled) reader.reportDifference('not-copied', source.written)
   if (entry.kind === 'missing' && LIKELY_FILE.test(target))
-    reader.differ('maybe-file', source.written)
+    reader.reportDifference('maybe-file', source.written)
   return folder
 }
 
@@ -211,7 +222,7 @@ function reportNestedMount(
   )
   const outerCanHoldIt = innerFolder !== undefined && !outer.isReadOnly && !outer.isOfImage
   if (outerCanHoldIt && (isReachedThroughOuter || !isShared))
-    reader.differ('nested', `${reader.service}:${show(mount.target)}`)
+    reader.reportDifference('nested', `${reader.service}:${show(mount.target)}`)
   else
     reader.refuse(
       mount.node,
