@@ -95,27 +95,23 @@ function* parseTokens(text: string, { refuse, countToken }: SyntaxContext): Gene
   let previous = ''
   for (const lexeme of new GoLexer().lex(text)) {
     const { offset } = parser
-    // Marks are the lexer's own signals, and are not in the file. CST.SCALAR announces that the next
-    // lexeme is unquoted text: a plain or block scalar.
-    const isUnquotedText = previous === CST.SCALAR
-    const isMark = !isUnquotedText && [CST.SCALAR, CST.DOCUMENT, CST.FLOW_END].includes(lexeme)
-    if (!isMark) {
+    const kind = classifyLexeme(lexeme, previous)
+    if (kind !== 'mark') {
       countToken()
-      const index = findUnescaped(lexeme, isUnquotedText)
+      const index = findUnescaped(lexeme, kind)
       if (index >= 0) throw refuse('malformed', offset + index, describeCharacter(lexeme, index))
     }
 
-    // To Go, `[a:, b]` holds the text "a:", `[!a, b]` one item, and `[?a]` a map.
-    const isBeforeDelimiter =
-      !isUnquotedText && FLOW_DELIMITER.test(text.charAt(offset + lexeme.length))
-    const differsInBrackets = isUnquotedText
-      ? lexeme.startsWith('?')
-      : isBeforeDelimiter && isTagOrPlainColon(lexeme, text.charAt(offset - 1))
-    if (differsInBrackets && isInBrackets())
+    const neighbours = {
+      before: text.charAt(offset - 1),
+      after: text.charAt(offset + lexeme.length),
+    }
+    if (isAmbiguousInBrackets(lexeme, kind, neighbours) && isInBrackets())
       throw refuse('malformed', offset, 'In brackets, quote this text or add a space')
 
-    // The dash of `[cat, -]` is text, so it gets the mark of a scalar.
-    const markTokens = isBeforeDelimiter && lexeme === '-' ? parser.next(CST.SCALAR) : []
+    // The dash of `[cat, -]` is text, so the parser first gets the mark that announces text.
+    const isLoneDash = kind === 'syntax' && lexeme === '-' && FLOW_DELIMITER.test(neighbours.after)
+    const markTokens = isLoneDash ? parser.next(CST.SCALAR) : []
     for (const token of [...markTokens, ...parser.next(lexeme)]) {
       if (token.type === 'error') throw refuse('malformed', token.offset, UNEXPECTED)
       yield token
@@ -127,16 +123,34 @@ function* parseTokens(text: string, { refuse, countToken }: SyntaxContext): Gene
   yield* parser.end()
 }
 
+/** A mark is a signal from the lexer to the parser, and is not in the file. */
+type LexemeKind = 'mark' | 'unquoted-text' | 'quoted-text' | 'syntax'
+
+function classifyLexeme(lexeme: string, previous: string): LexemeKind {
+  // The mark CST.SCALAR announces a plain or block scalar.
+  if (previous === CST.SCALAR) return 'unquoted-text'
+  if ([CST.SCALAR, CST.DOCUMENT, CST.FLOW_END].includes(lexeme)) return 'mark'
+  return /^["']/.test(lexeme) ? 'quoted-text' : 'syntax'
+}
+
 /** @returns The index of the first character that needs an escape, or -1. */
-function findUnescaped(lexeme: string, isUnquotedText: boolean): number {
-  const isQuoted = !isUnquotedText && /^["']/.test(lexeme)
-  const checked = isQuoted ? lexeme.replace(KEPT_IN_QUOTES, ' ') : lexeme
+function findUnescaped(lexeme: string, kind: LexemeKind): number {
+  const checked = kind === 'quoted-text' ? lexeme.replace(KEPT_IN_QUOTES, ' ') : lexeme
   return checked.search(NEEDS_ESCAPE)
 }
 
-/** A plain colon follows neither a quote nor a closing bracket. */
-function isTagOrPlainColon(lexeme: string, characterBefore: string): boolean {
-  if (lexeme === ':') return /[^"'\]}]/.test(characterBefore)
+/** Whether Kubernetes' Go parser and our library would read this lexeme differently in brackets. */
+function isAmbiguousInBrackets(
+  lexeme: string,
+  kind: LexemeKind,
+  { before, after }: { before: string; after: string },
+): boolean {
+  // To Go, `[?a]` holds a map.
+  if (kind === 'unquoted-text') return lexeme.startsWith('?')
+  if (!FLOW_DELIMITER.test(after)) return false
+  // To Go, `[a:, b]` holds the text "a:". After a quote or a closing bracket, both see a colon.
+  if (lexeme === ':') return /[^"'\]}]/.test(before)
+  // To Go, `[!a, b]` holds one item.
   return lexeme.startsWith('!')
 }
 
