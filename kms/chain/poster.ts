@@ -220,6 +220,14 @@ async function readTerms(
   return { gas, nonce, fees: limitFees(market.fees, feeCeiling), feeCeiling }
 }
 
+/** What the providers have said in all rounds so far. */
+type SendHistory = {
+  /** The fees of the newest transaction that a provider accepted. */
+  acceptedFees: Fees | undefined
+  /** If so, a pending transaction had the nonce, perhaps from an interrupted run. */
+  wasUnderpriced: boolean
+}
+
 /** Each round signs, broadcasts, waits for a receipt, and then corrects the nonce or the fees. */
 async function sendUntilMined(
   context: Context,
@@ -233,10 +241,7 @@ async function sendUntilMined(
 
   let { nonce, fees } = terms
   let raises = 0
-  /** The fees of the newest transaction that a provider accepted. */
-  let acceptedFees: Fees | undefined
-  /** Whether another pending transaction has the nonce, perhaps from an interrupted run. */
-  let isNonceOccupied = false
+  const history: SendHistory = { acceptedFees: undefined, wasUnderpriced: false }
   /** A set, because at the fee ceiling the transaction no longer changes. */
   const sentHashes = new Set<Hash32>()
 
@@ -253,11 +258,11 @@ async function sendUntilMined(
 
     const responses = await sendToAll(context, signed)
     const outcome = outcomeOf(responses)
-    if (outcome === 'accepted') acceptedFees = fees
-    if (outcome === 'underpriced') isNonceOccupied = true
+    if (outcome === 'accepted') history.acceptedFees = fees
+    if (outcome === 'underpriced') history.wasUnderpriced = true
 
     // A refusal is final only if no earlier round's transaction can still be mined.
-    const wasEverAccepted = acceptedFees !== undefined
+    const wasEverAccepted = history.acceptedFees !== undefined
     if (!wasEverAccepted && outcome === 'refused') throw failed(what, notAccepted(responses))
     if (!wasEverAccepted && outcome === 'no-funds') {
       const needed = formatNeededEther(gas * fees.maxFeePerGas + (transaction.value ?? 0n))
@@ -273,22 +278,35 @@ async function sendUntilMined(
     if (mined?.status === 'success') return mined.hash
     if (mined !== undefined) throw failed(what, 'its transaction reverted')
 
-    if (outcome === 'nonce-too-low') {
-      // The nonce was still open in an earlier round, and none of our transactions has a receipt.
-      if (wasEverAccepted || isNonceOccupied)
-        throw failed(what, 'another transaction took its nonce')
-      // The provider that returned the nonce lagged behind the one that got the transaction.
-      nonce = await readNonce(context, account.address, what)
-    } else if (acceptedFees !== undefined && (outcome === 'refused' || outcome === 'no-funds')) {
-      // The account or the providers do not allow a higher fee now. Keep the pending transaction.
-      fees = acceptedFees
-    } else if (fees.maxFeePerGas < feeCeiling && raises < MAX_RAISES) {
-      // Underpriced, or accepted but not mined: offer more.
+    const cause = whyNotMined(outcome, history)
+    if (cause.kind === 'nonce-taken') throw failed(what, 'another transaction took its nonce')
+    if (cause.kind === 'nonce-stale') nonce = await readNonce(context, account.address, what)
+    if (cause.kind === 'raise-refused') fees = cause.acceptedFees
+    if (cause.kind === 'fee-too-low' && fees.maxFeePerGas < feeCeiling && raises < MAX_RAISES) {
       raises++
       fees = raiseFees(fees, feeCeiling)
     }
   }
   throw failed(what, signal.aborted ? 'it was aborted' : 'it was not mined in time')
+}
+
+type NotMined =
+  | { kind: 'nonce-taken' | 'nonce-stale' | 'fee-too-low' }
+  | { kind: 'raise-refused'; acceptedFees: Fees }
+
+/** Explains a round after which none of our transactions has a receipt. */
+function whyNotMined(
+  outcome: ReturnType<typeof outcomeOf>,
+  { acceptedFees, wasUnderpriced }: SendHistory,
+): NotMined {
+  if (outcome === 'nonce-too-low') {
+    // A nonce that was too low from the start came from a provider that lags.
+    const wasNonceUsable = acceptedFees !== undefined || wasUnderpriced
+    return { kind: wasNonceUsable ? 'nonce-taken' : 'nonce-stale' }
+  }
+  if (acceptedFees !== undefined && (outcome === 'refused' || outcome === 'no-funds'))
+    return { kind: 'raise-refused', acceptedFees }
+  return { kind: 'fee-too-low' }
 }
 
 /** The wei that a node requires before it accepts such a transaction of ours, which then costs less. */

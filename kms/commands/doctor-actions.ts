@@ -84,7 +84,10 @@ export async function runDoctor(
   throw new EigenxError('KEY_NOT_READY', 'A check failed. Next:', {}, { hint })
 }
 
-/** Stops at a failure that makes the later checks meaningless. */
+/**
+ * Builds the checklist. In each item, `done` means passed, and `next` is the advice if it failed.
+ * Returns early at a failure that makes the later checks meaningless.
+ */
 async function runChecks(
   deps: OrderDeps & { reader: ChainReader },
   config: KmsConfig,
@@ -112,51 +115,63 @@ async function runChecks(
 
   const registeredUrl = await checkRegisteredUrl(deps.reader, config, operatorSet)
   const running = await checkRunning(deps, config, keys)
-  const { quorum: keyAvailability, service, report } = await checkService(deps, config)
-  const logProblems = epochLog.done ? await checkLogReading(deps, config, report) : []
-  const headers = await checkHeaders(deps.reader, config)
-  if (logProblems.length > 0) {
+  const { keyAvailability, operation, report } = await checkService(deps, config)
+  const epochLogProblems = epochLog.done ? await checkLogReading(deps, config, report) : []
+  const blockHeaders = await checkHeaders(deps.reader, config)
+  if (epochLogProblems.length > 0) {
     const providers = checkProviders(deps.reader, config)
-    return [rpc, epochLog, ...registeredUrl, ...logProblems, ...headers, ...providers, running]
+    return [
+      rpc,
+      epochLog,
+      ...registeredUrl,
+      ...epochLogProblems,
+      ...blockHeaders,
+      ...providers,
+      running,
+    ]
   }
 
   // While too few members hold a key, no share of it can be confirmed, so `checkJoin` would
   // wrongly report this operator's share as missing.
-  const joining = await checkJoin(deps, keys, {
+  const joinSteps = await checkJoin(deps, keys, {
     withShares: !keyAvailability.some(hasFailed),
     publicUrl: config.listen.publicUrl,
   })
   const members = await readMembers(deps, await deps.reader.latestBlock())
   const isRegistered = members.includes(keys.signer.operator)
   // "Register" is the wrong advice if that is under way, or needs a key that is not here.
-  for (const step of joining)
-    if (step.next === REGISTER) step.next = adviseOnRegistration(keys, isRegistered)
+  const joining = joinSteps.map((step) =>
+    step.next === REGISTER ? { ...step, next: adviseOnRegistration(keys, isRegistered) } : step,
+  )
 
   const balance = await checkBalance(config, keys, members.length)
-  const dependencies = await checkDependencies(deps.reader, config, report)
-  const apps = await checkAppRegistry(deps.reader, config)
-  const allowed = isRegistered ? [] : await checkAllowlist(deps, keys.signer.operator)
-  const history = await checkHistory(deps.reader, config)
+  const { first: clockAndProviders, last: otherDependencies } = await checkDependencies(
+    deps.reader,
+    config,
+    report,
+  )
+  const appRegistry = await checkAppRegistry(deps.reader, config)
+  const allowlist = isRegistered ? [] : await checkAllowlist(deps, keys.signer.operator)
+  const chainHistory = await checkHistory(deps.reader, config)
   const collateral = await checkCollateral(config)
 
-  // The first failure in this list becomes the user's next step, so causes precede their effects:
-  // `dependencies.first` has the clock and the RPC providers.
+  // The first failure in this list becomes the user's next step, so causes precede their effects.
   return [
     rpc,
     ...registeredUrl,
-    ...dependencies.first,
+    ...clockAndProviders,
     epochLog,
-    ...apps,
-    ...history,
-    ...headers,
+    ...appRegistry,
+    ...chainHistory,
+    ...blockHeaders,
     balance,
     running,
-    ...allowed,
+    ...allowlist,
     ...keyAvailability,
     ...joining,
-    ...service,
+    ...operation,
     ...collateral,
-    ...dependencies.last,
+    ...otherDependencies,
   ]
 }
 

@@ -14,43 +14,50 @@ import { describeRecovery, fetchReport, findReshareProblems } from './status-act
 
 const TRAILING_SLASHES = /(?<!\/)\/+$/
 
-/**
- * @returns `quorum`: whether the database is up and enough members hold each key. The checklist
- * shows these before this operator's own share, which depends on them. `service`: all other checks.
- * `report`: the status of the running process, if it responds.
- */
+type ServiceChecks = {
+  /** Whether the database is up, and enough members hold a share of each key. */
+  keyAvailability: ChecklistItem[]
+  /** The policy, the process, reshares, backups and peers. */
+  operation: ChecklistItem[]
+  /** The status of the running process, if it responds. */
+  report?: StatusReport
+}
+
 export async function checkService(
   deps: MembershipDeps,
   config: KmsConfig,
-): Promise<{ quorum: ChecklistItem[]; service: ChecklistItem[]; report?: StatusReport }> {
+): Promise<ServiceChecks> {
   const { publicUrl } = config.listen
   const report =
     publicUrl === undefined
       ? undefined
       : await fetchReport(publicUrl.replace(TRAILING_SLASHES, '')).catch(refusalAsNothing())
   const policy = checkPolicy(config, report)
-  if (report === undefined) return { quorum: [], service: policy }
+  if (report === undefined) return { keyAvailability: [], operation: policy }
 
-  const service = [...policy, ...checkProcess(config, report)]
-  const quorum = checkDatabase(report)
+  const operation = [...policy, ...checkProcess(config, report)]
+  const keyAvailability = checkDatabase(report)
 
+  // `deps` itself is for the master key. Each tenant has a delegation key.
   for (const keyDeps of [deps, ...(deps.tenants ?? [])]) {
     const { delegation } = keyDeps.domain
     const name = delegation === undefined ? 'master key' : `delegation key ${delegation.contract}`
     const key = findKeyReport(report, delegation)
     if (key === undefined) continue
 
-    service.push(...checkReshares(name, key))
+    operation.push(...checkReshares(name, key))
     // Without an active epoch there are no shares to count or back up.
     if (key.epoch === null) continue
-    quorum.push(checkQuorum(name, key, await countHolders(keyDeps, key.members, key.epoch)))
-    service.push(...checkBackup(name, key))
+    keyAvailability.push(
+      checkHolders(name, key, await countHolders(keyDeps, key.members, key.epoch)),
+    )
+    operation.push(...checkBackup(name, key))
   }
 
   for (const { operator, shows: attested, isRefused } of report.machines)
-    if (isRefused) service.push(warn(`operator ${operator}: ${attested}: ATTESTATION REJECTED`))
-  service.push(...(await checkTolerance(deps, config, report)))
-  return { quorum, service, report }
+    if (isRefused) operation.push(warn(`operator ${operator}: ${attested}: ATTESTATION REJECTED`))
+  operation.push(...(await checkTolerance(deps, config, report)))
+  return { keyAvailability, operation, report }
 }
 
 function checkPolicy(config: KmsConfig, report: StatusReport | undefined): ChecklistItem[] {
@@ -103,7 +110,7 @@ function checkBackup(name: string, key: KeyReport): ChecklistItem[] {
 
 const warn = (text: string): ChecklistItem => ({ done: false, optional: true, text, next: '' })
 
-function checkQuorum(name: string, key: KeyReport, holders: number): ChecklistItem {
+function checkHolders(name: string, key: KeyReport, holders: number): ChecklistItem {
   return {
     done: holders >= (key.threshold ?? 1),
     text: `the ${name} is available: ${holders} members report a share, ${key.threshold} are needed`,

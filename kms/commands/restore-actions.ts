@@ -63,19 +63,19 @@ const entropy = (): Entropy => ({ rng: randomBytes, nowSeconds: Math.floor(Date.
 /** @throws EigenxError KEY_NOT_READY if the restored store is not enough to get a share */
 export async function restore(options: RestoreOptions): Promise<string> {
   const config = await loadKmsConfig(options.config)
-  const backupKey = await readOpeningKey(options)
+  const openingKey = await readOpeningKey(options)
   return withStores(options.config, async (store, { operator, domain }, tenants) => {
     const stores = [{ store, domain }, ...tenants]
-    const { saved, skipped } = await readBackups([options.from], backupKey, operator, stores)
-    await restoreStores(stores, saved, backupKey.how === 'identities' ? entropy() : undefined)
-    return forEachKey(config, stores, skipped, async (target, index) => {
+    const { saved, skipped } = await readBackups([options.from], openingKey, operator, stores)
+    await restoreStores(stores, saved, openingKey.how === 'identities' ? entropy() : undefined)
+    return forEachKey(config, stores, skipped, async (target, keyIndex) => {
       const own = mergeSaved(target.domain, saved)
       if (!saved.some((found) => found.domain === target.domain))
-        return { ok: index > 0, text: 'Not restored: the backup has nothing of this key.' }
+        return { ok: keyIndex > 0, text: 'Not restored: the backup has nothing of this key.' }
       const epochs = describeEpochs(own.shares.map(({ output }) => output.epoch))
       const restored = `Restored the encryption keys${own.imported ? ', the imported share' : ''} and the shares of ${epochs}.`
       try {
-        const state = await readKeyState(config, index, own)
+        const state = await readKeyState(config, keyIndex, own)
         if (state.gap !== undefined)
           return {
             ok: false,
@@ -149,20 +149,24 @@ function recoveryAdvice({ shares }: SavedKey, { output: latest }: CertifiedOutpu
   }
 }
 
-/** @throws EigenxError KEY_NOT_READY if a key needs recovery and nothing could be offered */
+/**
+ * A *recovery* rebuilds a key that too few members hold, from their backed-up shares of one epoch.
+ * This command stores this operator's offer of such shares, which it makes once it is started.
+ * @throws EigenxError KEY_NOT_READY if a key needs recovery and nothing could be offered
+ */
 export async function recover(options: RecoverOptions): Promise<string> {
   if (options.epoch !== undefined && !/^\d{1,10}$/.test(options.epoch))
     throw usage('--epoch takes a whole number.')
   const epoch = options.epoch === undefined ? undefined : Number(options.epoch)
   const config = await loadKmsConfig(options.config)
-  const backupKey = await readOpeningKey(options)
+  const openingKey = await readOpeningKey(options)
 
   return withStores(options.config, async (store, { operator, domain }, tenants) => {
     const stores = [{ store, domain }, ...tenants]
-    const { saved, skipped } = await readBackups(options.from, backupKey, operator, stores)
+    const { saved, skipped } = await readBackups(options.from, openingKey, operator, stores)
     const request = { operator, saved, epoch, isForced: options.force === true }
-    return forEachKey(config, stores, skipped, (target, index) =>
-      recoverKey(config, target, index, request),
+    return forEachKey(config, stores, skipped, (target, keyIndex) =>
+      recoverKey(config, target, keyIndex, request),
     )
   })
 }
@@ -176,17 +180,17 @@ type RecoveryRequest = {
 
 /**
  * Offers the backed-up shares of one key for a recovery, unless enough members still hold theirs.
- * @param index - 0 for the master key, then the `[[delegation]]` sections.
+ * @param keyIndex - 0 for the master key, then the `[[delegation]]` sections.
  */
 async function recoverKey(
   config: KmsConfig,
   { store, domain }: DomainStore,
-  index: number,
+  keyIndex: number,
   { operator, saved, epoch, isForced }: RecoveryRequest,
 ): Promise<Outcome> {
   const backup = mergeSaved(domain, saved)
-  const state = await readKeyState(config, index, backup)
-  const isTenant = index > 0
+  const state = await readKeyState(config, keyIndex, backup)
+  const isTenant = keyIndex > 0
   if (state.kind === 'no-key')
     return {
       // A tenant's key may not have been generated yet.
@@ -236,12 +240,12 @@ async function forEachKey(
   config: KmsConfig,
   stores: readonly DomainStore[],
   warnings: readonly string[],
-  work: (target: DomainStore, index: number) => Promise<Outcome>,
+  work: (target: DomainStore, keyIndex: number) => Promise<Outcome>,
 ): Promise<string> {
   const lines = [...warnings]
   let isOk = true
-  for (const [index, target] of stores.entries()) {
-    const { ok, text } = await work(target, index).catch((error: unknown): Outcome => {
+  for (const [keyIndex, target] of stores.entries()) {
+    const { ok, text } = await work(target, keyIndex).catch((error: unknown): Outcome => {
       if (!isEigenxError(error)) throw error
       return { ok: false, text: `${error.shortMessage} ${error.hint ?? ''}`.trim() }
     })
@@ -250,9 +254,12 @@ async function forEachKey(
   }
 
   const signingProblem = await checkSigningKey(config).catch(refusalAsNothing())
-  if (signingProblem !== undefined)
+  if (signingProblem !== undefined) {
+    isOk = false
     lines.push(`NOT HEALTHY: ${signingProblem}. ${USE_REGISTERED_KEY}`)
-  else if (isOk) return lines.join('\n')
+  }
+
+  if (isOk) return lines.join('\n')
   throw new EigenxError(
     'KEY_NOT_READY',
     lines.join('\n'),
@@ -268,19 +275,19 @@ async function checkSigningKey(config: KmsConfig): Promise<string | undefined> {
   return findWrongSigningKey(set, { address: config.operator.address, signingKey })
 }
 
-/** @param index - 0 for the master key, then the `[[delegation]]` sections. */
-function readKeyState(config: KmsConfig, index: number, { shares }: SavedKey): Promise<Reading> {
+/** @param keyIndex - 0 for the master key, then the `[[delegation]]` sections. */
+function readKeyState(config: KmsConfig, keyIndex: number, { shares }: SavedKey): Promise<Reading> {
   return withChain<Reading>(config, async (deps) => {
-    const tenantDeps = index > 0 ? deps.tenants?.[index - 1] : undefined
+    const tenantDeps = keyIndex > 0 ? deps.tenants?.[keyIndex - 1] : undefined
     const keyDeps = tenantDeps ?? deps
     const operatorSet = await deps.membership.current()
-    const saved = shares.at(-1)?.output
+    const savedOutput = shares.at(-1)?.output
     const input = {
       ...deps,
       domain: keyDeps.domain,
       operatorSet,
       memory: {},
-      masterPublicKey: saved?.mpk,
+      masterPublicKey: savedOutput?.mpk,
     }
     const report = (line: string) => process.stderr.write(`${labelOf(keyDeps.domain)}: ${line}\n`)
     const probeHistory = createHistoryProbe(deps.reader, config.contracts, keyDeps.domain)
@@ -290,7 +297,8 @@ function readKeyState(config: KmsConfig, index: number, { shares }: SavedKey): P
       // The log's end usually suffices. Otherwise follow the log: even if its events are pruned, a
       // checkpoint may still give the latest output.
       const lastTwo =
-        saved && (await readLatestOutputs({ ...input, saved }).catch(rethrowUnlessPruned))
+        savedOutput &&
+        (await readLatestOutputs({ ...input, saved: savedOutput }).catch(rethrowUnlessPruned))
       outputs = lastTwo ?? (await followWithProgress(input, report)).log.winners
     } catch (error) {
       if (!mayLackHistory(error)) throw error

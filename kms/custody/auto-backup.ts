@@ -43,47 +43,53 @@ const OFFSITE_STAMP = 'offsite.stamp'
 
 /** A failure is reported and retried. It never stops the operator. */
 export async function startBackups(input: BackupInput): Promise<BackupService> {
-  const { settings, pollMs } = input
-  const facts: BackupFacts = {
-    automatic: settings !== undefined,
-    newest: undefined,
-    error: undefined,
-  }
-  const poll = (): Promise<void> =>
-    settings === undefined ? noteManualBackup(input.store, facts) : backUp(input, settings, facts)
+  const { store, settings, pollMs } = input
+  if (settings === undefined) return watchManualBackups(store)
 
-  // Polls never overlap: a call during a poll joins it.
+  const facts: BackupFacts = { automatic: true, newest: undefined, error: undefined }
+  const polling = await startPolling(pollMs, () => backUpAndUpdateFacts(input, settings, facts))
+  return {
+    facts: () => facts,
+    stop: async () => {
+      await polling.stop()
+      // A share may have arrived since the last poll.
+      await polling.pollNow()
+    },
+  }
+}
+
+async function watchManualBackups(store: Store): Promise<BackupService> {
+  const facts: BackupFacts = { automatic: false, newest: undefined, error: undefined }
+  const polling = await startPolling(MANUAL_POLL_MS, async () => {
+    try {
+      facts.newest = await newestBackup(store)
+    } catch {
+      // No backup has failed. The last known one stands until the store can be read again.
+    }
+  })
+  return { facts: () => facts, stop: polling.stop }
+}
+
+/** Resolves after the first poll. Polls never overlap: a call during a poll joins it. */
+async function startPolling(intervalMs: number, poll: () => Promise<void>) {
   let running: Promise<void> | undefined
-  const run = (): Promise<void> => {
+  const pollNow = (): Promise<void> => {
     running ??= poll().finally(() => {
       running = undefined
     })
     return running
   }
 
-  await run()
-  const timer = setInterval(run, settings === undefined ? MANUAL_POLL_MS : pollMs)
-  return {
-    facts: () => facts,
-    stop: async () => {
-      clearInterval(timer)
-      await running
-      // A share may have arrived since the last poll.
-      if (settings !== undefined) await run()
-    },
+  await pollNow()
+  const timer = setInterval(pollNow, intervalMs)
+  const stop = async (): Promise<void> => {
+    clearInterval(timer)
+    await running
   }
+  return { pollNow, stop }
 }
 
-async function noteManualBackup(store: Store, facts: BackupFacts): Promise<void> {
-  try {
-    facts.newest = await newestBackup(store)
-  } catch {
-    // No backup has failed. The last known one stands until the store can be read again.
-  }
-}
-
-/** Makes one attempt, and writes its result into `facts`. */
-async function backUp(
+async function backUpAndUpdateFacts(
   { store, owner, log }: BackupInput,
   settings: BackupSettings,
   facts: BackupFacts,

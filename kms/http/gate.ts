@@ -43,11 +43,11 @@ export type Rejection = { retryAfterSeconds: number; ticket: string }
 
 export type Gate = {
   /** The queue position on an unused, unexpired ticket that this gate issued to this client. */
-  positionOf: (caller: string, ticket: string) => number | undefined
+  positionOf: (client: string, ticket: string) => number | undefined
   /** @returns `undefined` if the request may take a slot. */
-  shed: (caller: string, position?: number) => Rejection | undefined
+  shed: (client: string, position?: number) => Rejection | undefined
   /** Takes a slot and spends the ticket. @returns A function that frees the slot. */
-  enter: (caller: string, position?: number) => () => void
+  enter: (client: string, position?: number) => () => void
   /** Call it once per shed request. @returns How long to stop reading that connection. */
   backpressureMs: () => number
 }
@@ -65,15 +65,11 @@ export function createGate(limit: number, clock: () => number): Gate {
   let tail = 0
   /** Tickets up to this position are due. */
   let head = 0
-  /**
-   * The last position of a request that found no free slot. It can be below `tail`: a client that
-   * only exceeds its own quota gets a ticket too, but no slots are reserved for it.
-   */
-  let lastQueued = 0
+  /** Half of the slots are reserved for due tickets until `head` reaches this position. */
+  let reservedUntil = 0
   let paceMs = INITIAL_PACE_MS
   let headMovedAtMs = clock()
-  /** When the next connection that is paused may be read again. */
-  let resumeAtMs = 0
+  const nextPauseMs = createBackpressure(clock)
 
   /** While the operator is idle the queue advances by the clock, past holders who did not return. */
   const skipNoShows = (): void => {
@@ -84,40 +80,40 @@ export function createGate(limit: number, clock: () => number): Gate {
     headMovedAtMs = nowMs
   }
 
-  const shed: Gate['shed'] = (caller, position) => {
+  const shed: Gate['shed'] = (client, position) => {
     skipNoShows()
 
     const isDue = position !== undefined && position <= head
-    const areOthersQueued = head < lastQueued
-    // Half of the slots are reserved for the queue's due tickets.
-    const usableSlots = areOthersQueued && !isDue ? limit / 2 : limit
+    const isHalfReserved = head < reservedUntil
+    const usableSlots = isHalfReserved && !isDue ? limit / 2 : limit
     const isFull = running.total() >= usableSlots
-    const isWithinQuota = isDue || running.of(caller) < maxSlotsPerClient(limit)
+    const isWithinQuota = isDue || running.of(client) < maxSlotsPerClient(limit)
     // Several requests can present one ticket before the first of them takes its slot.
     const isSpent = position !== undefined && tickets.isSpent(position)
     if (!isSpent && !isFull && isWithinQuota) return undefined
 
     // A ticket holder keeps its position, and a newcomer joins the end of the queue.
     const assigned = position ?? ++tail
-    if (isFull) lastQueued = Math.max(lastQueued, assigned)
+    // No slots are reserved for a client that only exceeds its own quota.
+    if (isFull) reservedUntil = Math.max(reservedUntil, assigned)
     const positionsAhead = assigned - head
     const seconds = Math.ceil((RETRY_FRACTION * positionsAhead * paceMs) / 1000)
     return {
       retryAfterSeconds: clamp(seconds, 1, MAX_RETRY_AFTER_SECONDS),
-      ticket: tickets.issue(caller, assigned),
+      ticket: tickets.issue(client, assigned),
     }
   }
 
-  const enter: Gate['enter'] = (caller, position) => {
+  const enter: Gate['enter'] = (client, position) => {
     skipNoShows()
     if (position !== undefined) tickets.spend(position)
     tickets.forgetExpired(head)
-    running.add(caller, 1)
-    return () => leave(caller)
+    running.add(client, 1)
+    return () => leave(client)
   }
 
-  const leave = (caller: string): void => {
-    running.add(caller, -1)
+  const leave = (client: string): void => {
+    running.add(client, -1)
 
     const nowMs = clock()
     // The pace is a moving average of these intervals. Clamped, so that a clock step cannot distort it.
@@ -127,19 +123,23 @@ export function createGate(limit: number, clock: () => number): Gate {
     head = Math.min(tail, head + 1)
   }
 
-  /** Paused connections resume one after another, `MAX_SHED_PER_SERVED` of them per `paceMs`. */
-  const backpressureMs = (): number => {
+  return {
+    positionOf: (client, ticket) => tickets.verify(client, ticket, head),
+    shed,
+    enter,
+    backpressureMs: () => nextPauseMs(paceMs),
+  }
+}
+
+/** Paused connections resume one after another, `MAX_SHED_PER_SERVED` of them per `paceMs`. */
+function createBackpressure(clock: () => number) {
+  /** When the next connection that is paused may be read again. */
+  let resumeAtMs = 0
+  return (paceMs: number): number => {
     const nowMs = clock()
     const pauseMs = clamp(resumeAtMs - nowMs, 0, MAX_BACKPRESSURE_MS)
     resumeAtMs = nowMs + pauseMs + paceMs / MAX_SHED_PER_SERVED
     return pauseMs
-  }
-
-  return {
-    positionOf: (caller, ticket) => tickets.verify(caller, ticket, head),
-    shed,
-    enter,
-    backpressureMs,
   }
 }
 
@@ -149,17 +149,17 @@ function createTickets() {
   const spent = new Set<number>()
 
   /** SHA-3 with a key prefix is a secure MAC. HMAC would cost more than the rest of shedding. */
-  const sign = (position: number, caller: string) =>
-    hash('sha3-256', `${key} ${position} ${caller}`, 'base64url')
+  const sign = (position: number, client: string) =>
+    hash('sha3-256', `${key} ${position} ${client}`, 'base64url')
   const isCurrent = (position: number, head: number) => position > head - TICKET_WINDOW
 
   return {
-    issue: (caller: string, position: number): string => `${position}.${sign(position, caller)}`,
-    verify: (caller: string, ticket: string, head: number): number | undefined => {
+    issue: (client: string, position: number): string => `${position}.${sign(position, client)}`,
+    verify: (client: string, ticket: string, head: number): number | undefined => {
       const [text = '', signature] = ticket.slice(0, 64).split('.')
       if (signature === undefined) return undefined
       const position = Number(text)
-      const isOurs = equalBytes(utf8ToBytes(signature), utf8ToBytes(sign(position, caller)))
+      const isOurs = equalBytes(utf8ToBytes(signature), utf8ToBytes(sign(position, client)))
       return isOurs && isCurrent(position, head) && !spent.has(position) ? position : undefined
     },
     isSpent: (position: number): boolean => spent.has(position),

@@ -14,14 +14,14 @@ export async function startAudit(
   { log, now, cleanup }: Context,
   { chain, keys, signer }: { chain: Chain; keys: Keys; signer: SignerPort },
 ): Promise<AuditLog> {
-  const { domain, storeFor, others, hasReplicas, outputs } = keys.apps
+  const { domain, storeFor, peerClient, hasReplicas, outputs } = keys.apps
   const audit = await openAuditLog({
     domain,
     log,
     store: storeFor('audit-log'),
     signer,
     membership: chain.membership,
-    peers: others,
+    peers: peerClient,
     clock: now,
     servingSince: () => servingSince({ outputs: outputs() }, lowerHex(signer.operator), now()),
     replica: hasReplicas ? hostname() : undefined,

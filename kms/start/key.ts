@@ -2,6 +2,9 @@
  * Wires up one threshold key: its store, its epoch protocol and its peer handlers. The apps' key
  * and the tenants' keys are opened alike, and are independent of each other. The shares, and the
  * store that decrypts them, do not leave `openKey`.
+ *
+ * The *node* runs the epoch protocol, which generates and reshares the key with the other
+ * operators, the *peers*. They agree through the EpochLog contract.
  * @module
  */
 
@@ -32,6 +35,7 @@ import { countPeerCalls } from '../peer/counted.ts'
 import { createOperatorEvidence } from '../peer/evidence.ts'
 import { createPeerTransport } from '../peer/transport.ts'
 import { restrictStore, type ServiceKind } from '../store/restrict.ts'
+import type { SharedStore } from '../store/store.ts'
 import { errorFields, type Log } from '../telemetry/log.ts'
 import type { Metrics } from '../telemetry/metrics.ts'
 
@@ -55,73 +59,58 @@ export type KeyDeps = Pick<EpochDeps, 'membership' | 'signer' | 'pause'> & {
 
 /**
  * @param tenant - Absent for the apps' key.
- * @param watch - Wraps the EpochLog port, to observe its reads.
+ * @param watchEpochLog - Wraps the EpochLog port, to observe its reads.
  * @throws EigenxError CONFIG_INVALID, STORE_CORRUPT, STORE_UNAVAILABLE
  */
 export async function openKey(
   deps: KeyDeps,
   tenant?: TenantConfig,
-  watch = (port: EpochLogPort) => port,
+  watchEpochLog = (port: EpochLogPort) => port,
 ) {
-  const { config, reader, poster, membership, signer, pause, now } = deps
+  const { config, membership, signer, now } = deps
   const domain = domainOf(config, tenant)
-  const log = tenant === undefined ? deps.log : deps.log.child({ platform: tenant.contract })
+  const logger = tenant === undefined ? deps.log : deps.log.child({ platform: tenant.contract })
+  const report = ({ level, event, epoch, detail }: EpochReport) =>
+    logger[level]({ event: 'epoch', epoch, detail }, event)
 
+  // `replicaStore` exists only with PostgreSQL: the same store, with the replicas' leader election.
   const owner = { operator: signer.operator, domain }
-  const { store, shared } = await openStore(config, owner, (error) =>
-    log.warn({ event: 'wipe-failed', ...errorFields(error) }, WIPE_FAILED),
+  const { store, shared: replicaStore } = await openStore(config, owner, (error) =>
+    logger.warn({ event: 'wipe-failed', ...errorFields(error) }, WIPE_FAILED),
   )
   deps.cleanup.add(() => store.close())
 
   const transport = createPeerTransport({ timeoutMs: config.limits.peerTimeoutMs, domain })
-  const peers = countPeerCalls(transport, deps.metrics)
-  await requireSoleInstance({ domain, membership, peers }, signer.operator, shared)
+  const peerClient = countPeerCalls(transport, deps.metrics)
+  await requireSoleInstance(
+    { domain, membership, peers: peerClient },
+    signer.operator,
+    replicaStore,
+  )
 
-  const evidence = createEvidence(deps, domain, {
-    // `node` is opened below, because it needs `evidence` first.
+  // The node needs `attestation` to verify peers. In turn, this operator's own evidence names the
+  // node's encryption key, so `ownKey` must not be called until the node is open.
+  const attestation = createAttestation(deps, domain, {
     ownKey: async () =>
       parseEncryptionKey((await node.handler.encryptionKey()) ?? new Uint8Array()),
     fetch: transport.fetchEvidence,
-    warn: (message) => log.warn({ event: 'operator-attestation' }, message),
+    warn: (message) => logger.warn({ event: 'operator-attestation' }, message),
+  })
+  const { reader, poster, pace } = deps
+  const node = await openNode(deps, tenant, {
+    domain,
+    store,
+    replicaStore,
+    peerClient,
+    attestation,
+    epochLog: watchEpochLog(createEpochLogPort({ reader, poster, pace, ...domain })),
+    checkpoints: createCheckpointPort(reader, domain, transport.fetchCheckpoint),
+    report,
   })
 
-  const report = ({ level, event, epoch, detail }: EpochReport) =>
-    log[level]({ event: 'epoch', epoch, detail }, event)
-  const ports: EpochDeps = {
-    domain,
-    peerAttestation: evidence,
-    store,
-    log: watch(createEpochLogPort({ reader, poster, pace: deps.pace, ...domain })),
-    checkpoints: {
-      ...createCheckpointPort(reader, domain, transport.fetchCheckpoint),
-      masterPublicKey: tenant ? undefined : parseHex(config.epoch.masterPublicKey ?? '', 96),
-    },
-    membership,
-    peers,
-    signer,
-    clock: now,
-    rng: randomBytes,
-    pause,
-    report,
-    // The log is walked back from its head, so there is no range to narrow.
-    fromBlock: 0n,
-  }
-
-  const options: EpochOptions = {
-    ...epochOptions(config, tenant),
-    // A getter, so that a reload takes effect.
-    get exactMembers() {
-      return deps.current().epoch.exactMembers
-    },
-  }
-  // `shared` is the PostgreSQL store of an operator with replicas.
-  const node = await (shared === undefined
-    ? openEpochNode(ports, options)
-    : openReplica({ ...ports, store: shared }, options))
-
   // Attest now, so that a misconfigured agent is reported before a peer first requests evidence.
-  evidence.evidenceOf(signer.operator).catch((error: unknown) => {
-    log.warn(errorFields(error), 'no evidence of this machine')
+  attestation.evidenceOf(signer.operator).catch((error: unknown) => {
+    logger.warn(errorFields(error), 'no evidence of this machine')
   })
 
   const backups = await startBackups({
@@ -129,35 +118,71 @@ export async function openKey(
     owner,
     settings: config.backup,
     pollMs: config.epoch.pollMs,
-    log,
+    log: logger,
   })
   deps.cleanup.add(backups.stop)
 
-  // `keyRing` has the shares, so the returned node lacks it.
-  const { keyRing, ...protocol } = node
+  const { keyRing, ...nodeWithoutShares } = node
   return {
     domain,
     storeFor: (kind: ServiceKind) => restrictStore(store, kind),
-    hasReplicas: shared !== undefined,
+    hasReplicas: replicaStore !== undefined,
     keys: createKeyService({ keyRing, clock: now }),
-    /** The settled outputs, oldest first. */
+    /** The public results of the settled epochs, oldest first. */
     outputs: () => keyRing().outputs,
-    node: protocol,
+    node: nodeWithoutShares,
     report,
-    /** Sends requests to peers. */
-    others: peers,
-    /** Handles requests from peers. */
-    peers: () => node.handler,
-    evidence: evidence.evidenceOf,
-    machines: evidence.report,
+    peerClient,
+    peerHandler: () => node.handler,
+    evidence: attestation.evidenceOf,
+    machines: attestation.report,
     backups: backups.facts,
   }
+}
+
+type NodeParts = Pick<EpochDeps, 'domain' | 'store' | 'report'> & {
+  replicaStore: SharedStore | undefined
+  peerClient: EpochDeps['peers']
+  attestation: ReturnType<typeof createOperatorEvidence>
+  epochLog: EpochLogPort
+  checkpoints: ReturnType<typeof createCheckpointPort>
+}
+
+function openNode(deps: KeyDeps, tenant: TenantConfig | undefined, parts: NodeParts) {
+  const { config, membership, signer, pause, now } = deps
+  const masterPublicKey = tenant ? undefined : parseHex(config.epoch.masterPublicKey ?? '', 96)
+  const ports: EpochDeps = {
+    domain: parts.domain,
+    peerAttestation: parts.attestation,
+    store: parts.store,
+    log: parts.epochLog,
+    checkpoints: { ...parts.checkpoints, masterPublicKey },
+    membership,
+    peers: parts.peerClient,
+    signer,
+    clock: now,
+    rng: randomBytes,
+    pause,
+    report: parts.report,
+    // The EpochLog is walked back from its head, so there is no range to narrow.
+    fromBlock: 0n,
+  }
+  const options: EpochOptions = {
+    ...epochOptions(config, tenant),
+    // A getter, so that a reload takes effect.
+    get exactMembers() {
+      return deps.current().epoch.exactMembers
+    },
+  }
+
+  if (parts.replicaStore === undefined) return openEpochNode(ports, options)
+  return openReplica({ ...ports, store: parts.replicaStore }, options)
 }
 
 type EvidenceInput = Parameters<typeof createOperatorEvidence>[0]
 
 /** Attests this operator, and verifies its peers' evidence, for the key of `domain`. */
-function createEvidence(
+function createAttestation(
   deps: KeyDeps,
   domain: Domain,
   ports: Pick<EvidenceInput, 'ownKey' | 'fetch' | 'warn'>,
@@ -177,10 +202,9 @@ function createEvidence(
   })
 }
 
-function epochOptions(
-  { epoch, development }: KmsConfig,
-  { genesis, reshareSeconds }: Pick<KmsConfig['epoch'], 'genesis' | 'reshareSeconds'> = epoch,
-): EpochOptions {
+function epochOptions({ epoch, development }: KmsConfig, tenant?: TenantConfig): EpochOptions {
+  // A tenant's key has these two settings of its own.
+  const { genesis, reshareSeconds } = tenant ?? epoch
   return {
     ...epoch,
     genesis,

@@ -16,6 +16,8 @@ import type { Verifier } from './verifier.ts'
 type Key = Awaited<ReturnType<typeof openKey>>
 type TenantKey = TenantConfig &
   Key & {
+    /** The routes' name for `peerHandler`. */
+    peers: Key['peerHandler']
     read: () => ReturnType<typeof readTenantSettings>
     /** Of the tenant's own chain. */
     reader: ChainReader
@@ -90,9 +92,11 @@ async function openTenantKey(
     quorum: majorityOf(rpcUrls),
   })
   const view = () => currentView(reader, { ...context.current().chain, now })
+  const key = await openKey(deps, tenant)
   return {
     ...tenant,
-    ...(await openKey(deps, tenant)),
+    ...key,
+    peers: key.peerHandler,
     read: () => readTenantSettings(view(), contract),
     reader,
     latestBlock: () => view().latestBlock(),

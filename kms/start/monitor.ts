@@ -170,14 +170,40 @@ function watchedKeys({ config }: Context, { apps, tenants }: Keys): WatchedKey[]
   ]
 }
 
-/** @param isBrief - The report may lack what `briefOf` does not read. */
+/** @param isBrief - For a readiness probe, which needs no view of the other operators. */
 function reportOf(context: Context, parts: Parts, probed: Probed, isBrief: boolean): StatusReport {
-  const { current, now } = context
-  const config = current()
+  const config = context.current()
+  const own = ownStatusOf(context, parts, config)
+  const needsNoDependencies = isBrief && own.status === 'ready' && parts.keys.tenants.length === 0
+  if (needsNoDependencies) return own
+
+  const dependencies = dependenciesOf(context, parts, probed, own)
+  const reasons = [...causesOfWaiting(own, dependencies), ...own.reasons]
+  if (isBrief) return { ...own, reasons, dependencies }
+
+  const view = probed.survey.view()
+  const guests = view.guests
+    ?.toSorted((a, b) => a.tolerance - b.tolerance)
+    .slice(0, MAX_REPORTED_GUESTS)
+  const memberListHash = hashMemberList(config.epoch.exactMembers)
+  return {
+    ...own,
+    appController: config.contracts.appController,
+    collateral: parts.verifier.expiries(),
+    memberListHash,
+    reasons,
+    set: { ...view, guests },
+    dependencies,
+  }
+}
+
+/** What the operator knows without probing its dependencies or its peers. */
+function ownStatusOf(context: Context, parts: Parts, config: Context['config']): StatusReport {
+  const { now } = context
   const { chain } = parts
   const { apps, tenants } = parts.keys
 
-  const own = reportStatus(
+  const status = reportStatus(
     {
       operator: config.operator.address,
       chainId: config.chain.chainId,
@@ -199,33 +225,16 @@ function reportOf(context: Context, parts: Parts, probed: Probed, isBrief: boole
     },
     now(),
   )
-  const known = { ...own, version: VERSION, policyHash: publishedOf(config).hash }
-  if (isBrief && own.status === 'ready' && tenants.length === 0) return known
+  return { ...status, version: VERSION, policyHash: publishedOf(config).hash }
+}
 
-  const dependencies = dependenciesOf(context, parts, probed, own)
-  // These explain why an operator waits. They never make a ready one wait.
-  const causeKinds = own.keyVersion === null ? ['clock', 'history'] : ['clock']
-  const causes = dependencies.filter(
-    (dependency) =>
-      own.status === 'waiting' && causeKinds.includes(dependency.kind) && isProblem(dependency),
-  )
-  const reasons = [...causes.map(({ summary }) => summary), ...own.reasons]
-  if (isBrief) return { ...known, reasons, dependencies }
-
-  const view = probed.survey.view()
-  const guests = view.guests
-    ?.toSorted((a, b) => a.tolerance - b.tolerance)
-    .slice(0, MAX_REPORTED_GUESTS)
-  const memberListHash = hashMemberList(config.epoch.exactMembers)
-  return {
-    ...known,
-    appController: config.contracts.appController,
-    collateral: parts.verifier.expiries(),
-    memberListHash,
-    reasons,
-    set: { ...view, guests },
-    dependencies,
-  }
+/** The problems that explain why an operator waits. They never make a ready one wait. */
+function causesOfWaiting(own: StatusReport, dependencies: readonly Dependency[]): string[] {
+  if (own.status !== 'waiting') return []
+  const kinds = own.keyVersion === null ? ['clock', 'history'] : ['clock']
+  return dependencies
+    .filter((dependency) => kinds.includes(dependency.kind) && isProblem(dependency))
+    .map(({ summary }) => summary)
 }
 
 function dependenciesOf(

@@ -86,7 +86,7 @@ function appOf(context: Context, parts: Parts, config: KmsConfig): KmsApp {
       chainProblemOf(chain.status, config.chain.maxLagSeconds, now()) === undefined
         ? chain.membership.lastRead()
         : undefined,
-    peers: apps.peers,
+    peers: apps.peerHandler,
     evidence: apps.evidence,
     releases: parts.releases.store,
     tenants,

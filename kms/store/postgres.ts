@@ -2,6 +2,7 @@
  * The PostgreSQL store, for an operator with several replicas. One replica at a time, the leader,
  * runs the epoch protocol; all serve key requests.
  *
+ * - The leader holds a lease, and each new lease has a higher number, its *term*.
  * - The term is a fencing token. Every commit of the leader first writes its term into the lease
  *   row, and a constraint requires it to be the lease's term. So the database rejects a former
  *   leader in the same transaction. Lease expiry uses only the database's clock.
@@ -87,34 +88,25 @@ export async function openPostgresStore(input: PostgresStoreInput): Promise<Shar
   const setId = toHex(domainSeparator(input.domain)).slice(2, 10)
   const schema = `eigenx_tee_${input.operator.slice(2).toLowerCase()}_${setId}`
 
-  /** By the id of a forwarded message, who waits for the leader's response. */
-  const awaiting = new Map<string, (response: string) => void>()
-  let onNotify: Parameters<SharedStore['watch']>[0] = () => undefined
-  const connection = createConnection(input, schema, (notice) => {
-    // A notice is empty after a commit, `mail` for a forwarded message, or `<id> <response>`.
-    const [subject = '', response] = notice.split(' ')
-    if (response !== undefined) awaiting.get(subject)?.(response)
-    else onNotify(subject === 'mail' ? 'mail' : 'commit')
-  })
+  const notices = createNotices()
+  const connection = createConnection(input, schema, notices.dispatch)
   const { query, begin, end, close } = connection
   // The shared statements have SQLite's placeholders: `?1` becomes `$1`.
   const run: Engine['all'] = (statement, parameters) =>
     query(STATEMENTS[statement].replaceAll('?', '$'), parameters)
 
-  /** The lease's commit counter as this process left it; -1 while it does not lead. */
-  let commitCounter = -1
+  const leadership = createLeadership(connection, inOrder, schema, input.name)
   /** Of the open transaction. `inOrder` allows only one at a time. */
   let isLeaderCommit = false
   const engineForTerm = (term: number): Engine => ({
     begin: async (writes) => {
       await begin()
       isLeaderCommit = writes.some(requiresLeader)
-      // The fence throws if another replica has taken over, or a failover has lost commits.
-      if (isLeaderCommit) await query(fenceStatement(schema), [term, commitCounter])
+      if (isLeaderCommit) await leadership.requireStillLeader(term)
     },
     commit: async () => {
       await end('COMMIT')
-      if (isLeaderCommit) commitCounter += 1
+      if (isLeaderCommit) leadership.countCommit()
     },
     rollback: () => end('ROLLBACK'),
     run,
@@ -122,29 +114,6 @@ export async function openPostgresStore(input: PostgresStoreInput): Promise<Shar
     close,
   })
   const storeForTerm = (term: number) => storeOver(engineForTerm(term), sealer, inOrder)
-
-  /** The term in which this process leads; 0 while it does not. */
-  let ownTerm = 0
-  /** A new term must exceed this, even if a failover has rolled the lease back. */
-  let highestTerm = 0
-  const lead: SharedStore['lead'] = (term) =>
-    inOrder(async () => {
-      // Used only if a new term begins. Half of INTEGER's range is left to count commits.
-      const newCounter = randomInt(2 ** 30)
-      const [row] = await query(LEAD, [term, input.name, commitCounter, highestTerm, newCounter])
-      const lease = leaseOf(row)
-      ownTerm = lease.isOurs ? lease.term : 0
-      commitCounter = lease.isOurs ? lease.changes : -1
-      highestTerm = Math.max(highestTerm, lease.term)
-      return lease
-    })
-  const resign = (term: number): Promise<void> =>
-    inOrder(async () => {
-      await query(
-        `UPDATE lease SET ends = '-infinity' WHERE term = $1 RETURNING pg_notify('${schema}', '')`,
-        [term],
-      )
-    })
 
   try {
     await guard(async () => {
@@ -159,20 +128,84 @@ export async function openPostgresStore(input: PostgresStoreInput): Promise<Shar
     throw error
   }
 
+  // No lease has term 0, so this store cannot make a leader's commit.
+  const followerStore = storeForTerm(0)
   return {
-    // No lease has term 0, so this store cannot make a leader's commit.
-    ...storeForTerm(0),
+    ...followerStore,
     in: storeForTerm,
-    lead,
-    resign,
+    lead: leadership.lead,
+    resign: leadership.resign,
     close: async () => {
       // Resign, so that the others need not wait for the lease to expire. Best effort.
-      if (ownTerm > 0) await resign(ownTerm).catch(() => undefined)
+      const term = leadership.ownTerm()
+      if (term > 0) await leadership.resign(term).catch(() => undefined)
       await inOrder(close)
     },
-    ...createMail(connection, inOrder, schema, awaiting),
-    watch: (callback) => {
-      onNotify = callback
+    ...createMail(connection, inOrder, schema, notices.awaiting),
+    watch: notices.watch,
+  }
+}
+
+/** Routes the notices of the NOTIFY channel. */
+function createNotices() {
+  /** By the id of a forwarded message, who waits for the leader's response. */
+  const awaiting = new Map<string, (response: string) => void>()
+  let watcher: Parameters<SharedStore['watch']>[0] = () => undefined
+
+  const watch: SharedStore['watch'] = (callback) => {
+    watcher = callback
+  }
+  /** A notice is empty after a commit, `mail` for a forwarded message, or `<id> <response>`. */
+  const dispatch = (notice: string): void => {
+    const [subject = '', response] = notice.split(' ')
+    if (response !== undefined) awaiting.get(subject)?.(response)
+    else watcher(subject === 'mail' ? 'mail' : 'commit')
+  }
+  return { awaiting, watch, dispatch }
+}
+
+/** This replica's side of the lease. */
+function createLeadership(
+  { query }: Connection,
+  inOrder: Queue,
+  schema: string,
+  replicaName: string,
+) {
+  /** The lease's commit counter as this process left it; -1 while it does not lead. */
+  let commitCounter = -1
+  /** The term in which this process leads; 0 while it does not. */
+  let ownTerm = 0
+  /** A new term must exceed this, even if a failover has rolled the lease back. */
+  let highestTerm = 0
+
+  const lead: SharedStore['lead'] = (term) =>
+    inOrder(async () => {
+      // Used only if a new term begins. Half of INTEGER's range is left to count commits.
+      const newCounter = randomInt(2 ** 30)
+      const [row] = await query(LEAD, [term, replicaName, commitCounter, highestTerm, newCounter])
+      const lease = leaseOf(row)
+      ownTerm = lease.isOurs ? lease.term : 0
+      commitCounter = lease.isOurs ? lease.changes : -1
+      highestTerm = Math.max(highestTerm, lease.term)
+      return lease
+    })
+
+  const resign = (term: number): Promise<void> =>
+    inOrder(async () => {
+      await query(
+        `UPDATE lease SET ends = '-infinity' WHERE term = $1 RETURNING pg_notify('${schema}', '')`,
+        [term],
+      )
+    })
+
+  return {
+    lead,
+    resign,
+    ownTerm: () => ownTerm,
+    /** Rejects if another replica has taken over, or a failover has lost commits. */
+    requireStillLeader: (term: number) => query(fenceStatement(schema), [term, commitCounter]),
+    countCommit: (): void => {
+      commitCounter += 1
     },
   }
 }

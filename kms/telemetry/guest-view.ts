@@ -44,11 +44,16 @@ export type GuestFacts = {
 export function withGuests(view: SetView, facts: GuestFacts): SetView {
   const [master, ...others] = view.keys
   if (master?.threshold == null || master.tolerance === null) return view
-  const holders = view.operators.filter(({ shares }) => isCounted(shares[MASTER_KEY]))
+  const holders = view.operators
+    .filter(({ shares }) => isCounted(shares[MASTER_KEY]))
+    .map(({ operator }) => operator)
   const guests = assessGuests(
-    holders.map(({ operator }) => operator),
-    { threshold: master.threshold, participants: master.participants ?? 0 },
-    facts,
+    {
+      threshold: master.threshold,
+      participants: master.participants ?? 0,
+      holderCount: holders.length,
+    },
+    factsOfHolders(facts, holders),
   )
   const due = guests.filter(({ isDue }) => isDue).sort((a, b) => a.tolerance - b.tolerance)
   const limit = due.find(({ tolerance }) => tolerance >= 0) ?? due.at(-1)
@@ -59,26 +64,25 @@ export function withGuests(view: SetView, facts: GuestFacts): SetView {
   return { ...withHeadline(keys, view.operators), guests }
 }
 
-type Committee = { threshold: number; participants: number }
-type Guest = PublishedPolicy['guests'][number]
-type Refusal = { operator: string; reason: string }
-/** `possible`: the operator may refuse the guest, depending on its host or on an unread policy. */
-type Refusals = { certain: Refusal[]; possible: Refusal[] }
-
-/** For each guest image: how many share holders serve it, and how many of those may fail. */
-function assessGuests(
-  holders: readonly string[],
-  committee: Committee,
-  facts: GuestFacts,
-): GuestView[] {
-  const { reference, isNetworkFile, nowSeconds } = facts
-  const { threshold } = committee
-  const guests = listGuests(reference, nowSeconds)
-
-  // An operator without a share serves no guest, whatever its policy.
+/** An operator without a share serves no guest, whatever its policy. */
+function factsOfHolders(facts: GuestFacts, holders: readonly string[]): GuestFacts {
   const policies = new Map([...facts.policies].filter(([operator]) => holders.includes(operator)))
   const hidden = facts.hidden.filter((operator) => holders.includes(operator))
-  const holderFacts = { ...facts, policies, hidden }
+  return { ...facts, policies, hidden }
+}
+
+/** Of the key's `participants`, `holderCount` hold a share now, and `threshold` are needed. */
+type Committee = { threshold: number; participants: number; holderCount: number }
+type Guest = PublishedPolicy['guests'][number]
+type Refusal = { operator: string; reason: string }
+/** `possibleRefusals`: the operator may refuse the guest, depending on its host or on an unread policy. */
+type Refusals = { certainRefusals: Refusal[]; possibleRefusals: Refusal[] }
+
+/** For each guest image: how many share holders serve it, and how many of those may fail. */
+function assessGuests(committee: Committee, facts: GuestFacts): GuestView[] {
+  const { reference, policies, isNetworkFile, nowSeconds } = facts
+  const { threshold } = committee
+  const guests = listGuests(reference, nowSeconds)
 
   // An operator with stricter host requirements, such as a TCB floor, serves only some hosts.
   const comparison = { baseline: isNetworkFile ? reference : undefined, threshold, nowSeconds }
@@ -87,8 +91,8 @@ function assessGuests(
     stricterByPlatform.set(platform, findStricterOperators(policies, platform, comparison))
 
   return guests.map((guest) => {
-    const refusals = findRefusals(guest, holderFacts, stricterByPlatform.get(guest.platform))
-    return assessGuest(guest, refusals, { ...committee, holderCount: holders.length }, holderFacts)
+    const refusals = findRefusals(guest, facts, stricterByPlatform.get(guest.platform))
+    return assessGuest(guest, refusals, committee, facts)
   })
 }
 
@@ -111,7 +115,7 @@ function findRefusals(
   const wanted = { ...guest, hardenedBoot: facts.reference.settings.require_hardened_boot === true }
   // A guest that is not valid yet is judged as of its start.
   const atSeconds = Math.max(facts.nowSeconds, startOf(guest))
-  const certain = [...facts.policies].flatMap(([operator, policy]) => {
+  const certainRefusals = [...facts.policies].flatMap(([operator, policy]) => {
     const reason =
       whyGuestIsRefused(policy, wanted, atSeconds)?.message ??
       facts.whyNoGuestIsServed?.(operator, policy, guest.platform)
@@ -124,18 +128,21 @@ function findRefusals(
   for (const operator of facts.hidden)
     doubts.push({ operator, reason: `does not respond at ${POLICY_PATH}` })
 
-  const refusing = new Set(certain.map(({ operator }) => operator))
-  return { certain, possible: doubts.filter(({ operator }) => !refusing.has(operator)) }
+  const refusing = new Set(certainRefusals.map(({ operator }) => operator))
+  return {
+    certainRefusals,
+    possibleRefusals: doubts.filter(({ operator }) => !refusing.has(operator)),
+  }
 }
 
 function assessGuest(
   guest: Guest,
-  { certain, possible }: Refusals,
-  { threshold, participants, holderCount }: Committee & { holderCount: number },
+  { certainRefusals, possibleRefusals }: Refusals,
+  { threshold, participants, holderCount }: Committee,
   { policies, hidden, isNetworkFile, nowSeconds }: GuestFacts,
 ): GuestView {
-  const servingAtBest = holderCount - certain.length
-  const servingAtWorst = servingAtBest - possible.length
+  const servingAtBest = holderCount - certainRefusals.length
+  const servingAtWorst = servingAtBest - possibleRefusals.length
   // A stricter TCB floor refuses nobody if all hosts meet it, and only the network file says which
   // floor to expect. Without that file, possible refusals never take the count below the threshold.
   const lowestCount = isNetworkFile ? 0 : Math.min(threshold, servingAtBest)
@@ -162,7 +169,7 @@ function assessGuest(
     serving,
     unknown: withoutPolicy,
     tolerance,
-    refusals: [...certain, ...possible].map(({ operator, reason }) => ({
+    refusals: [...certainRefusals, ...possibleRefusals].map(({ operator, reason }) => ({
       operator,
       reason: toLine(reason, 100),
     })),

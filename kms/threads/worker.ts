@@ -29,13 +29,11 @@ const now = (): number => Date.now()
 
 async function start({ config }: ThreadData): Promise<void> {
   if (parentPort === null) throw new RangeError('this module must run in a worker thread')
-  // `main` is connected below. `asEvent` calls it without waiting for a result.
-  const seenCrls = createSeenCrls((list) => void main.shareCrl.asEvent(list))
   // The main thread has already logged what the collateral folders hold.
   const log = createLog({ level: 'silent', destination: { write: () => undefined } })
   const anchors = await readAnchors(config.development)
 
-  // The main thread calls these only after `ready`, when all that they use exists.
+  // The main thread calls these only after `ready` at the end, so they may use what is made below.
   const api: WorkerApi = {
     handle: (request) => handleRequest(request, deps, main),
     addCrls: (lists) => lists.forEach(seenCrls.learn),
@@ -43,7 +41,9 @@ async function start({ config }: ThreadData): Promise<void> {
   }
   const main = connect<MainThreadApi, WorkerApi>(parentPort, api)
 
-  // These services read the collateral folders and share the CRLs in them, so they need `main`.
+  // These services read the vendors' collateral, and share its certificate revocation lists (CRLs)
+  // with the other threads. `asEvent` calls the main thread without waiting for a result.
+  const seenCrls = createSeenCrls((list) => void main.shareCrl.asEvent(list))
   const input = { config, anchors, log, now, seen: seenCrls }
   const snp = await startSnpService(input)
   const tdx = await startTdxService(input)
@@ -89,8 +89,8 @@ async function handleRequest(
   }
   const decision = { ...deps.decision, quota }
   // A worker has no socket, so it cannot tell that the client has disconnected.
-  const request = { ...admitted, isGone: () => false }
-  return decideRequest({ ...deps, decision }, context, request, read.request)
+  const admittedInWorker = { ...admitted, isGone: () => false }
+  return decideRequest({ ...deps, decision }, context, admittedInWorker, read.request)
 }
 
 function chainThrough(main: MainThread, config: KmsConfig): DecisionDeps['chain'] {

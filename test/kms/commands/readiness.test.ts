@@ -97,8 +97,8 @@ it('kms doctor warns of a shared measurement and of TDX members, and fails for n
   vi.spyOn(health, 'checkTolerance').mockResolvedValue([])
   const config = parseKmsConfig(fresh + image + attesting('ab'))
 
-  const { service } = await checkService({ domain: domainOf(config) } as MembershipDeps, config)
-  expect(service.filter(({ text }) => text.includes('#operator-attestation'))).toMatchObject([
+  const { operation } = await checkService({ domain: domainOf(config) } as MembershipDeps, config)
+  expect(operation.filter(({ text }) => text.includes('#operator-attestation'))).toMatchObject([
     { done: false, optional: true, text: expect.stringContaining('also listed for pods') },
     { done: false, optional: true, text: expect.stringContaining(`${onTdx} attests with TDX`) },
   ])
