@@ -104,7 +104,7 @@ export async function openCluster(
       options.dryRun ? 'dry-run' : 'check',
     )
     if (!isOk) {
-      const refusal = refuseInPlaceUpdate(expected, live, IMMUTABLE.test(err))
+      const refusal = describeInPlaceRefusal(expected, live, IMMUTABLE.test(err))
       return [...quoteError(err), ...refusal, ...adviseOnFixedClass(err)]
     }
     const reasons = await checkRuntimeClass(run, release, manifest)
@@ -162,14 +162,15 @@ export async function openCluster(
     const opened = openManifest(release)
     const { manifest, runInNamespace, expected } = opened
 
-    if ((await readNamespace()) !== namespace) {
+    const hasUserSwitchedNamespace = (await readNamespace()) !== namespace
+    if (hasUserSwitchedNamespace) {
       const reason = `The namespace of the context ${context} changed meanwhile, so nothing was applied.`
       return { status: 'not-ready', reasons: [reason, 'Run this command again.'] }
     }
-    const live = await readLiveObjects(run, podYaml)
-    if (isKubectlError(live)) return fail(live, signal)
+    const objectsBefore = await readLiveObjects(run, podYaml)
+    if (isKubectlError(objectsBefore)) return fail(objectsBefore, signal)
     // Kubernetes would change a Pod's annotations and images in place, under the guest of the old release.
-    const refusal = refuseInPlaceUpdate(expected, live)
+    const refusal = describeInPlaceRefusal(expected, objectsBefore)
     if (refusal.length > 0)
       return { status: 'not-ready', reasons: ['Nothing was applied.', ...refusal] }
 
@@ -178,18 +179,19 @@ export async function openCluster(
     if (signal.aborted) return { status: 'interrupted', reasons: [] }
 
     const appliedAt = Date.now()
-    const applied = await applyManifest(run, podYaml, live, 'apply')
+    const applied = await applyManifest(run, podYaml, objectsBefore, 'apply')
     for (const line of quoteLines(applied.out)) showLine(io, line)
     if (!applied.isOk) return fail(applied.err, signal)
 
     // Only an app with a persistent volume has claims, which the manifest may have enlarged.
-    const expansion = claims && { claims, before: claimsBefore, live, expected }
+    const expansion = claims && { claims, before: claimsBefore, live: objectsBefore, expected }
     if (expansion !== undefined)
       await waitForExpansion(io, runInNamespace, expansion, timeoutSeconds, signal)
+    // An expansion may outlast that wait, so the watch of the pods keeps asking about it.
     const readIsExpanding = expansion && watchExpansion(expansion, runInNamespace)
     const rollout = await waitForPods(release, opened, { appliedAt, readIsExpanding }, signal)
 
-    return reportRollout(release, opened, rollout, live, signal)
+    return reportRollout(release, opened, rollout, objectsBefore, signal)
   }
 
   /** Adds the app's wallet to the outcome, and advice on its disks, its domain and leftover Services. */
@@ -297,7 +299,7 @@ const fail = (error: string, signal: AbortSignal): PodOutcome =>
  * A Pod or a Job runs one release for all its life.
  * @returns The lines of a refusal if the cluster has a different Pod or Job of this name, else none.
  */
-function refuseInPlaceUpdate(
+function describeInPlaceRefusal(
   expected: Expected,
   live: readonly LiveObject[],
   isKnownToDiffer = false,

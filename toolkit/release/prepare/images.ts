@@ -40,11 +40,14 @@ export async function readImages(
   }
   const givenNames = Object.keys(imageConfigs)
 
-  // `prepareRelease` reports the faults of the manifest, all at once.
-  const ignoreFault = (): void => {}
-  const written = parsePod(podYaml, options.workload, ignoreFault)
-  const pod = sidecar?.editPod(written.pod) ?? written.pod
-  const manifest = { ...written, pod }
+  /** A configuration that was given, or already read, needs no download. */
+  const findKnownConfig = (image: string, pinned = image): ImageConfig | undefined => {
+    // One given for redis:7 also counts for redis:7@sha256:…, as `deploy` pins it.
+    const givenName = [image, tagOf(image) ?? image].find((name) => givenNames.includes(name))
+    return imageConfigs[givenName ?? pinned]
+  }
+
+  const manifest = parseWithSidecar(podYaml, options, sidecar)
   const containers = listContainers(manifest, options.withHelper)
   const volumePaths = listVolumePaths(manifest)
 
@@ -53,34 +56,44 @@ export async function readImages(
   for (const image of new Set(containers.map((container) => container.image))) {
     const reference = parseImageReference(image)
     if (reference === undefined) continue
+    const details = chooseLayerDetails(image, containers, volumePaths)
+    const downloadConfig = async (digest: NonNullable<typeof reference.digest>) =>
+      (await io.readImage({ ...reference, digest }, details))?.config
 
-    // A configuration given for redis:7 also counts for redis:7@sha256:…, as `deploy` pins it.
-    const givenName = [image, tagOf(image) ?? image].find((name) => givenNames.includes(name))
-    const givenConfig = givenName === undefined ? undefined : imageConfigs[givenName]
-
-    const isTagOnly = reference.digest === undefined
-    const imageAtTag = isTagOnly ? await io.readImage(reference) : undefined
-    const digest = reference.digest ?? imageAtTag?.digest
-    if (digest === undefined) continue
-    const pinned = isTagOnly ? `${image}@${digest}` : image
-    // A configuration that was given, or read earlier in this loop, is not read from the registry again.
-    const knownConfig = givenConfig ?? imageConfigs[pinned]
-
-    // An unresolved tag is refused later, so its layers are not worth a download.
-    const staysUnresolved = isTagOnly && options.resolveTags !== true
-    if (staysUnresolved) {
-      tagDigests[image] = digest
-      const config = knownConfig ?? imageAtTag?.config
+    if (reference.digest !== undefined) {
+      const config = findKnownConfig(image) ?? (await downloadConfig(reference.digest))
       if (config !== undefined) imageConfigs[image] = config
       continue
     }
 
-    if (isTagOnly) resolved.set(image, pinned)
-    const details = chooseLayerDetails(image, containers, volumePaths)
-    const config = knownConfig ?? (await io.readImage({ ...reference, digest }, details))?.config
-    if (config !== undefined) imageConfigs[pinned] = config
+    // The image has only a tag, so ask the registry for its digest.
+    const imageAtTag = await io.readImage(reference)
+    if (imageAtTag?.digest === undefined) continue
+    const pinned = `${image}@${imageAtTag.digest}`
+    if (options.resolveTags === true) {
+      resolved.set(image, pinned)
+      const config = findKnownConfig(image, pinned) ?? (await downloadConfig(imageAtTag.digest))
+      if (config !== undefined) imageConfigs[pinned] = config
+    } else {
+      // An unresolved tag is refused later, so its layers are not worth a download.
+      tagDigests[image] = imageAtTag.digest
+      const config = findKnownConfig(image, pinned) ?? imageAtTag.config
+      if (config !== undefined) imageConfigs[image] = config
+    }
   }
   return { manifest, imageConfigs, resolved, tagDigests }
+}
+
+function parseWithSidecar(
+  podYaml: string,
+  options: ImageOptions,
+  sidecar: Pick<HttpsPlan, 'editPod'> | undefined,
+): Manifest {
+  // `prepareRelease` reports the faults of the manifest, all at once.
+  const ignoreFault = (): void => {}
+  const written = parsePod(podYaml, options.workload, ignoreFault)
+  const pod = sidecar?.editPod(written.pod) ?? written.pod
+  return { ...written, pod }
 }
 
 type Containers = Manifest['pod']['containers']

@@ -79,11 +79,11 @@ export const warn = ({ onNotice }: PublishOptions, text: string): void =>
   onNotice?.({ level: 'warning', text })
 
 type Context = {
-  /** The folder that records the release, if one does. */
-  path: string | undefined
+  /** Where to write the merge base, a folder's record of what it has seen on chain. */
+  mergeBaseFolder: string | undefined
   strictness: Strictness
-  /** Throws to stop the publication, or its confirmation after the wait. */
-  check?: (releases: AppReleases) => Promise<void>
+  /** Throws if the operators would give the release no key. */
+  requireKeyService?: (releases: AppReleases) => Promise<void>
 }
 
 export async function applyDecision(
@@ -92,7 +92,7 @@ export async function applyDecision(
   releases: AppReleases,
   decision: Decision,
   options: PublishOptions,
-  { path, strictness, check }: Context,
+  { mergeBaseFolder, strictness, requireKeyService }: Context,
 ): Promise<Outcome> {
   const { content, base: mergeBase } = decision
   checkFits(content)
@@ -100,30 +100,18 @@ export async function applyDecision(
 
   const plan = await presentPlan(io, chain, releases, decision, options, strictness)
   if (plan.missingFlags.length > 0) return { status: 'refused', ...plan }
-  await check?.(releases)
+  await requireKeyService?.(releases)
   if (options.dryRun === true) return { status: 'planned', ...plan }
 
   await options.onAccept?.()
   // Before sending, so that after an interruption the folder recognizes the release on chain as its own.
-  if (path !== undefined && mergeBase) await writeBase(io, path, mergeBase.proposed)
-  const unsigned = await send(io, chain, releases, options, (latestReleases, sender) => {
-    // If `send` has read the chain again, the decision may be outdated.
-    const wasReadAgain = latestReleases !== releases
-    const { mustSend, keepPrevious } = wasReadAgain
-      ? decideSending(latestReleases, content, options)
-      : decision
-    return releaseSteps(chain, latestReleases, {
-      sender,
-      content,
-      delay: options.delay,
-      mustSend,
-      keepPrevious,
-    })
-  })
+  if (mergeBaseFolder !== undefined && mergeBase)
+    await writeBase(io, mergeBaseFolder, mergeBase.proposed)
+  const unsigned = await sendRelease(io, chain, releases, decision, options)
   // Another wallet, such as a Safe, must send the transactions, so there is nothing to wait for.
   if (unsigned !== undefined) return { ...unsigned, ...plan }
 
-  const result = await waitAndConfirm(io, chain, content, options, check)
+  const result = await waitAndConfirm(io, chain, content, options, requireKeyService)
   return { ...result, ...plan }
 }
 
@@ -161,13 +149,37 @@ async function presentPlan(
   return { app: chain.app, changes: reported, missingFlags: missing }
 }
 
+function sendRelease(
+  io: Io,
+  chain: AppChain,
+  releases: AppReleases,
+  decision: Decision,
+  options: PublishOptions,
+): Promise<Unsigned | undefined> {
+  const { content } = decision
+  return send(io, chain, releases, options, (latestReleases, sender) => {
+    // If `send` has read the chain again, the decision may be outdated.
+    const wasReadAgain = latestReleases !== releases
+    const { mustSend, keepPrevious } = wasReadAgain
+      ? decideSending(latestReleases, content, options)
+      : decision
+    return releaseSteps(chain, latestReleases, {
+      sender,
+      content,
+      delay: options.delay,
+      mustSend,
+      keepPrevious,
+    })
+  })
+}
+
 /** Waits for finality. If a timelock ends meanwhile, confirms the release and waits again. */
 async function waitAndConfirm(
   io: Io,
   chain: AppChain,
   content: Decision['content'],
   options: PublishOptions,
-  check: Context['check'],
+  requireKeyService: Context['requireKeyService'],
 ): Promise<WaitResult | Unsigned> {
   const { timeout, onWait } = options
   // Without --timeout, the command waits for finality, but not for a timelock.
@@ -181,10 +193,11 @@ async function waitAndConfirm(
     onWait,
   )
   const releases = result.view?.releases
-  if (result.status !== 'timelocked' || releases?.timelock?.pending?.state !== 'ready')
-    return result
+  const canConfirm =
+    result.status === 'timelocked' && releases?.timelock?.pending?.state === 'ready'
+  if (!canConfirm) return result
 
-  await check?.(releases)
+  await requireKeyService?.(releases)
   const secondsLeft = timeout && timeout - (performance.now() - sentAt) / 1000
   const unsigned = await send(io, chain, releases, options, async (latestReleases) =>
     confirmSteps(chain, latestReleases, content),

@@ -76,8 +76,8 @@ export async function waitFor(
 
 /**
  * The check with which `waitFor` waits until the release is current in a final block.
- * @param patienceSeconds - The longest timelock to wait for. The result is `timelocked` once that timelock
- * ends, so that the caller can confirm, or at once for a longer one. If absent, no timelock ends the wait.
+ * An upgrade is first pending, and becomes current when it is confirmed. A timelock delays that.
+ * @param patienceSeconds - The longest timelock to wait for. If absent, no timelock ends the wait.
  */
 export function releaseFinal(
   chain: AppChain,
@@ -85,32 +85,42 @@ export function releaseFinal(
   patienceSeconds?: number,
 ): Check {
   return async (view, mayProvidersLag) => {
-    const { pending, current, status, abi, timelock, latest } = view.releases
+    const { pending, current, abi, timelock } = view.releases
     const content = publishable(release, abi)
-    if (!isSame(pending ?? current, content)) return explainMissingRelease(view, mayProvidersLag)
+    const newest = pending ?? current
+    if (!isSame(newest, content)) return explainMissingRelease(view, mayProvidersLag)
 
-    // `served` is what operators decide now: a final release, or an error.
-    const isServed = 'release' in view.served && isSame(view.served.release, content)
-    const lock = timelock?.pending
-    // A copy of the current release only withdraws an upgrade, or closes the previous release's window.
-    // Under a timelock, it does so while still pending.
-    const isPendingCopy = lock !== undefined && isSame(current, content)
-    const needsNoConfirmation = pending === undefined || isPendingCopy
-    if (needsNoConfirmation) {
-      if (isServed) return { status: 'final', view }
-      if (status !== 'STARTED') return { status: 'inactive', view }
-      return AWAITS_FINALITY
-    }
+    // A timelocked copy of the current release, which withdraws an upgrade, needs no confirmation.
+    const isTimelockedCopy = timelock?.pending !== undefined && isSame(current, content)
+    if (pending === undefined || isTimelockedCopy) return checkFinality(view, content)
 
-    if (lock !== undefined && patienceSeconds !== undefined) {
-      const endsSoon =
-        lock.state === 'waiting' && lock.readyAt - latest.timestamp <= patienceSeconds
-      // A lagging provider still shows the expired timelock of an earlier attempt.
-      const mayBeStale = lock.state === 'expired' && mayProvidersLag
-      if (!endsSoon && !mayBeStale) return { status: 'timelocked', view }
-    }
+    if (timelockEndsWait(view, patienceSeconds, mayProvidersLag))
+      return { status: 'timelocked', view }
     return describeWait(chain, view.releases)
   }
+}
+
+/** Operators serve a release once it is final, unless the app is not started. */
+function checkFinality(view: ReleaseView, content: ReleaseContent): WaitResult | string {
+  const isServed = 'release' in view.served && isSame(view.served.release, content)
+  if (isServed) return { status: 'final', view }
+  if (view.releases.status !== 'STARTED') return { status: 'inactive', view }
+  return AWAITS_FINALITY
+}
+
+function timelockEndsWait(
+  { releases }: ReleaseView,
+  patienceSeconds: number | undefined,
+  mayProvidersLag: boolean,
+): boolean {
+  const lock = releases.timelock?.pending
+  if (lock === undefined || patienceSeconds === undefined) return false
+
+  if (lock.state === 'waiting') return lock.readyAt - releases.latest.timestamp > patienceSeconds
+  // A lagging provider still shows the expired timelock of an earlier attempt.
+  if (lock.state === 'expired') return !mayProvidersLag
+  // The delay is over, so the caller can confirm the release.
+  return true
 }
 
 /** @throws UsageError if the providers are not the cause. */

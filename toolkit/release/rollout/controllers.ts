@@ -1,6 +1,7 @@
 /**
  * What each kind's controller wants, and which pods it replaces by itself. The rules are those of
  * kubectl's `rollout_status.go` and of Kubernetes' `pkg/controller`. Pure.
+ * An obstacle's `patienceSeconds` is how long it may last before `deploy` gives up.
  * @module
  */
 import type { Expected } from './expected.ts'
@@ -118,6 +119,16 @@ export function isUpToDate(expected: Expected, workload: Workload, pod: Pod): bo
   return wanted === undefined || actual === undefined || wanted === actual
 }
 
+/** Outdated pods that the controller keeps for the same reason. */
+type Hold = {
+  pods: readonly Pod[]
+  why: string
+  /** How long `deploy` waits before it gives up. Default: until nothing else is left to wait for. */
+  patienceSeconds?: number
+  /** Default: to delete the pods. */
+  remedy?: string
+}
+
 /** Why the controller will not replace outdated pods by itself: one obstacle for each reason. */
 export function listReplacementObstacles(
   expected: Expected,
@@ -127,38 +138,36 @@ export function listReplacementObstacles(
   areCurrentPodsReady: boolean,
 ): Obstacle[] {
   const { kind, name, kubectl } = expected
-  const { spec } = workload
-  const toObstacles = (hold: Hold): Obstacle[] => {
-    if (hold.pods.length === 0) return []
-    // If only these pods keep the rollout from its end, waiting longer cannot help.
-    const isLastObstacle = areCurrentPodsReady && hold.pods.length === outdated.length
-    return [describeHold(expected, hold, isLastObstacle)]
-  }
 
-  if (!replacesPods(expected))
-    return toObstacles({ pods: outdated, why: `a ${kind} is not rolled out`, patienceSeconds: 0 })
-
-  if (spec.paused && (outdated.length > 0 || !readGoal(expected, workload).isUpdated)) {
+  const isPaused = replacesPods(expected) && workload.spec.paused
+  if (isPaused && (outdated.length > 0 || !readGoal(expected, workload).isUpdated)) {
     const text = `${kind} ${name} is paused, so Kubernetes does not replace its pods.`
     const next = `Run "${kubectl(`rollout resume ${kind}/${name}`)}", then deploy again.`
     return [{ id: 'paused', text, next, patienceSeconds: 0 }]
   }
 
-  if (spec.updateStrategy?.type === 'OnDelete')
-    return toObstacles({ pods: outdated, why: `${kind} ${name} has the update strategy OnDelete` })
-
-  if (kind !== 'StatefulSet') return []
-  return listStatefulSetHolds(name, workload, outdated, events).flatMap(toObstacles)
+  const holds = listHolds(expected, workload, outdated, events).filter(
+    ({ pods }) => pods.length > 0,
+  )
+  return holds.map((hold) => {
+    // If only these pods keep the rollout from its end, waiting longer cannot help.
+    const isLastObstacle = areCurrentPodsReady && hold.pods.length === outdated.length
+    return describeHold(expected, hold, isLastObstacle)
+  })
 }
 
-/** Outdated pods that the controller keeps for the same reason. */
-type Hold = {
-  pods: readonly Pod[]
-  why: string
-  /** How long `deploy` waits before it gives up. Default: until nothing else is left to wait for. */
-  patienceSeconds?: number
-  /** Default: to delete the pods. */
-  remedy?: string
+function listHolds(
+  expected: Expected,
+  workload: Workload,
+  outdated: readonly Pod[],
+  events: readonly Event[],
+): Hold[] {
+  const { kind, name } = expected
+  if (!replacesPods(expected))
+    return [{ pods: outdated, why: `a ${kind} is not rolled out`, patienceSeconds: 0 }]
+  if (workload.spec.updateStrategy?.type === 'OnDelete')
+    return [{ pods: outdated, why: `${kind} ${name} has the update strategy OnDelete` }]
+  return kind === 'StatefulSet' ? listStatefulSetHolds(name, workload, outdated, events) : []
 }
 
 function listStatefulSetHolds(
@@ -220,7 +229,7 @@ export function listNames(names: readonly string[]): string {
  * What the controller itself reports.
  * @param lacksPods - Warnings outlive their cause, so they count only while a pod is missing.
  * @param lastPodCreatedAt - When the controller last created a pod, which ended the cause of earlier warnings.
- * @param isPodStartingOrEnding - Under a quota, the next pod fits only after that.
+ * @param isPodStartingOrEnding - A quota may admit the next pod only afterwards, so a failure to create it is deferred.
  */
 export function listControllerObstacles(
   expected: Expected,

@@ -6,7 +6,6 @@ import { quote } from './quote.ts'
 
 const STARTING: readonly string[] = ['ContainerCreating', 'PodInitializing']
 const PULL_FAILURES: readonly string[] = ['ErrImagePull', 'ImagePullBackOff']
-/** A container that is stuck for any other reason has a newer cause than its last exit. */
 const WAITING_AFTER_EXIT: readonly string[] = ['CrashLoopBackOff', 'RunContainerError']
 /** Kata's runtime has given up on a container, in the words of its versions. */
 export const TIMED_OUT: RegExp = /deadline ?exceeded|create container timeout|Request timed out/i
@@ -143,36 +142,44 @@ export function latestOfEachReason(events: readonly Event[]): Event[] {
   return [...new Map(oldestFirst.map((event) => [event.reason, event])).values()]
 }
 
-/** @returns `undefined` for a container that is neither down nor in a crash loop. */
+/** @returns `undefined` for a healthy container. */
 function describeContainer(pod: Pod, container: ContainerStatus): Obstacle | undefined {
-  const { name, state, restartCount = 0 } = container
-  const hasExitedWithError = Boolean(state.terminated?.exitCode)
-  const isDown = isStuck(container) || hasExitedWithError
-  // Between two attempts of a crash loop, the container is up, or has ended without an error.
-  const mayBeLooping = wasRestarted(container) && !isFinished(pod)
-  if (!isDown && !mayBeLooping) return undefined
+  const health = classifyHealth(pod, container)
+  if (health === 'healthy') return undefined
 
-  const { exit, reason, detail, hasTimedOut, hasCrashed } = diagnose(container)
-  const isPullFailure = PULL_FAILURES.includes(reason)
-  // The guest goes on pulling a large image after Kata's timeout, and a later attempt starts it.
-  const isSlowStart = hasTimedOut && !isPullFailure
-  const awaitsRetry = isDown && !isFinished(pod)
+  const { name, restartCount = 0 } = container
+  const symptoms = readSymptoms(container)
+  const { exit, reason, detail } = symptoms
+  const failure = classifyFailure(container, symptoms)
+  const isSlowStart = failure === 'slow-start'
   // Obstacles with one cause are shown once, so both kinds of pull failure share a cause.
-  const cause = isPullFailure ? 'pull' : `${exit?.exitCode} ${causeOf(detail)}`
+  const cause = PULL_FAILURES.includes(reason) ? 'pull' : `${exit?.exitCode} ${causeOf(detail)}`
 
   const obstacle: Obstacle = {
-    // Patience is counted for each id. With two ids, a slow start does not use up that of a later crash.
+    // `deploy` gives up once an id has lasted for `patienceSeconds`. A slow start has its own id,
+    // so that its time does not count against a later crash.
     id: `${idOf(pod)}/container/${name}/${isSlowStart ? 'slow' : 'down'}`,
     container: name,
     cause: `${name} ${cause}`,
     text: quote(`Pod ${pod.metadata.name}, container ${name}: ${reason}, ${detail}`),
-    patienceSeconds: awaitsRetry && !isSlowStart ? RETRY_SECONDS : UNTIL_TIMEOUT,
+    patienceSeconds: health === 'awaits-retry' && !isSlowStart ? RETRY_SECONDS : UNTIL_TIMEOUT,
   }
   if (detail.includes(GUARD_FAILED)) obstacle.next = OLD_GUEST
   else if (isSlowStart) obstacle.next = SLOW_START
-  if (hasCrashed) obstacle.crashed = name
-  if (awaitsRetry && exit) obstacle.failedAttempt = restartCount
+  if (failure === 'crash') obstacle.crashed = name
+  if (health === 'awaits-retry' && exit) obstacle.failedAttempt = restartCount
   return obstacle
+}
+
+/** `restarted`: not down now, but it may be between two crashes of a loop. */
+type Health = 'healthy' | 'restarted' | 'awaits-retry' | 'failed-for-good'
+
+function classifyHealth(pod: Pod, container: ContainerStatus): Health {
+  const hasExitedWithError = Boolean(container.state.terminated?.exitCode)
+  const isDown = isStuck(container) || hasExitedWithError
+  if (isFinished(pod)) return isDown ? 'failed-for-good' : 'healthy'
+  if (isDown) return 'awaits-retry'
+  return wasRestarted(container) ? 'restarted' : 'healthy'
 }
 
 /** The container waits for another reason than a normal start. */
@@ -185,37 +192,49 @@ const wasRestarted = ({ lastState, restartCount = 0 }: ContainerStatus): boolean
 
 type Exit = NonNullable<ContainerStatus['state']['terminated']>
 
-type Diagnosis = {
+type Symptoms = {
   /** The last exit, if it explains the container's state. */
   exit: Exit | undefined
   /** One word, such as `CrashLoopBackOff`. */
   reason: string
   detail: string
-  /** Kata gave up before the program ran. */
-  hasTimedOut: boolean
-  /** The program ran, and ended. */
-  hasCrashed: boolean
 }
 
-function diagnose(container: ContainerStatus): Diagnosis {
+/** Something other than its last exit holds the container back, such as a failed pull. */
+const hasNewerProblem = (container: ContainerStatus): boolean =>
+  isStuck(container) && !WAITING_AFTER_EXIT.includes(container.state.waiting?.reason ?? '')
+
+function readSymptoms(container: ContainerStatus): Symptoms {
   const { waiting, running, terminated } = container.state
-  const isCausedByExit = !isStuck(container) || WAITING_AFTER_EXIT.includes(waiting?.reason ?? '')
-  const exit = isCausedByExit ? (terminated ?? container.lastState.terminated) : undefined
+  const exit = hasNewerProblem(container)
+    ? undefined
+    : (terminated ?? container.lastState.terminated)
   const reason = waiting?.reason ?? (running ? 'restarted' : exit?.reason) ?? ''
 
   if (exit) {
     const reasonHidesOom = exit.reason === 'OOMKilled' && reason !== 'OOMKilled'
     const killed = reasonHidesOom ? ' (OOMKilled)' : ''
-    const detail = `exit code ${exit.exitCode}${killed} ${exit.message}`
-    // With StartError, the runtime failed before the program ran.
-    const hasCrashed = exit.reason !== 'StartError'
-    return { exit, reason, detail, hasTimedOut: !hasCrashed && TIMED_OUT.test(detail), hasCrashed }
+    return { exit, reason, detail: `exit code ${exit.exitCode}${killed} ${exit.message}` }
   }
 
-  // No exit explains the state, so only the waiting message and the restart count are left.
   const attempt = (container.restartCount ?? 0) + 1
   const detail = waiting?.message || (wasRestarted(container) ? `attempt ${attempt}` : '')
-  const hasTimedOut = TIMED_OUT.test(detail)
-  const hasCrashed = wasRestarted(container) && isCausedByExit && !hasTimedOut
-  return { exit, reason, detail, hasTimedOut, hasCrashed }
+  return { exit, reason, detail }
+}
+
+/**
+ * - `crash`: the program ran, and ended.
+ * - `slow-start`: Kata timed out, but the guest goes on pulling a large image for a later attempt.
+ * - `cannot-start`: the program did not run, for any other reason.
+ */
+function classifyFailure(
+  container: ContainerStatus,
+  { exit, reason, detail }: Symptoms,
+): 'crash' | 'slow-start' | 'cannot-start' {
+  // With StartError, the runtime failed before the program ran.
+  if (exit && exit.reason !== 'StartError') return 'crash'
+  if (TIMED_OUT.test(detail)) return PULL_FAILURES.includes(reason) ? 'cannot-start' : 'slow-start'
+
+  const hasUnrecordedExit = !exit && wasRestarted(container)
+  return hasUnrecordedExit && !hasNewerProblem(container) ? 'crash' : 'cannot-start'
 }

@@ -131,18 +131,19 @@ function sortPods(facts: RolloutFacts): SortedPods {
 /** @returns `undefined` for a pod that says nothing about this rollout. */
 function classifyPod(facts: RolloutFacts, pod: Pod): keyof SortedPods | undefined {
   const { expected, workload } = facts
-  const origin = expected.originOf(pod.metadata.annotations)
-  const isOwn = owns(expected, workload, pod)
-  const isStray = !isOwn && origin === 'earlier'
-  if (!isOwn && !isStray) return undefined
+  const release = expected.originOf(pod.metadata.annotations)
 
-  // `origin` compares only the release. To be up to date, a pod also needs the applied template.
-  const isOwnAndUpToDate = isOwn && isUpToDate(expected, workload, pod)
-  if (isFinished(pod)) return isOwnAndUpToDate ? classifyFinishedPod(facts, pod) : undefined
+  if (!owns(expected, workload, pod)) {
+    // Another workload's pod matters only while it runs an earlier release of this app.
+    if (release !== 'earlier' || isFinished(pod)) return undefined
+    return isTerminating(pod) ? 'leaving' : 'strays'
+  }
+
+  const hasAppliedTemplate = isUpToDate(expected, workload, pod)
+  if (isFinished(pod)) return hasAppliedTemplate ? classifyFinishedPod(facts, pod) : undefined
   // The rollout waits for a terminating pod only if that pod still runs another release.
-  if (isTerminating(pod)) return origin === 'current' ? undefined : 'leaving'
-  if (isStray) return 'strays'
-  return isOwnAndUpToDate ? 'current' : 'outdated'
+  if (isTerminating(pod)) return release === 'current' ? undefined : 'leaving'
+  return hasAppliedTemplate ? 'current' : 'outdated'
 }
 
 /** A finished pod is the result of a Job or a Pod. With other kinds, only a new failure counts. */

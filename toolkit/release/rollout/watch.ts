@@ -1,4 +1,8 @@
-/** Follows a rollout until its verdict is final, and shows each obstacle once. @module */
+/**
+ * Polls a rollout until it succeeds or time runs out. Each poll gives a verdict: a status, and the
+ * obstacles in the rollout's way. Key records tell which key requests the operators granted or refused.
+ * @module
+ */
 import { createAges, trackUptimes } from './ages.ts'
 import { type AppliedChange, trackEarlierCrashes } from './earlier-crashes.ts'
 import type { Expected } from './expected.ts'
@@ -46,53 +50,26 @@ export async function watchRollout(
   timeoutSeconds: number,
   signal: AbortSignal,
 ): Promise<PodOutcome & { pods: readonly Pod[] }> {
-  const { expected, seconds } = deps
+  const { seconds } = deps
   const startedAt = seconds()
-  const uptimes = trackUptimes(deps.now)
-  const crashes = trackEarlierCrashes(deps.change)
-  const obstacleAges = createAges()
-  // The operators' records of which key requests they granted or refused.
+  const podHistory = { uptimes: trackUptimes(deps.now), crashes: trackEarlierCrashes(deps.change) }
+  const deadlines = trackDeadlines(timeoutSeconds)
   const keyRecords = pollRecords(deps.readRecords, seconds)
   const notices = createNotices(deps.onObstacle)
 
-  const isOverdue = ({ id, patienceSeconds }: Obstacle): boolean =>
-    obstacleAges.of(id) >= patienceSeconds
-  const endsWatch = (verdict: RolloutVerdict, elapsed: number): boolean =>
-    isSuccess(verdict) ||
-    elapsed - timeoutSeconds >= graceSecondsOf(verdict) ||
-    verdict.obstacles.some(isOverdue)
-
-  /** Adds an observation to the history of pods and obstacles, and decides on it. */
+  /** The cached key records may lack a recent grant, so bad news is checked against fresh ones. */
   async function judge(
     seen: Observation,
     elapsed: number,
-    awaitsVolume: boolean,
+    hasPodStarted: boolean,
   ): Promise<RolloutVerdict> {
-    let hasPodStarted = false
-    if (isClusterState(seen)) {
-      crashes.update(elapsed, seen.pods, awaitsVolume)
-      hasPodStarted = uptimes.update(elapsed, seen)
-    }
-    if (hasPodStarted) keyRecords.expire()
-
-    const history = { upSecondsOf: uptimes.of, isEarlierCrash: crashes.has }
-    const decide = (known: KeyRecords | NoRecords): RolloutVerdict =>
-      isClusterState(seen) ? decideRollout({ ...seen, expected, records: known, ...history }) : seen
-    let verdict = decide(keyRecords.latest())
-
-    // The cached records may lack a recent grant. So query the operators again before
-    // reporting a missing key, or ending with anything less than `deployed`.
+    const verdict = decide(deps.expected, seen, podHistory, keyRecords.latest())
     const newlyLacksKey =
       verdict.status === 'no-key' && (hasPodStarted || verdict.obstacles.some(notices.isNew))
-    const wouldEndUndeployed = verdict.status !== 'deployed' && endsWatch(verdict, elapsed)
-    if (newlyLacksKey || wouldEndUndeployed) verdict = decide(await keyRecords.readAnew())
-
-    const initialAge = 0
-    obstacleAges.update(
-      elapsed,
-      verdict.obstacles.map(({ id }) => [id, initialAge]),
-    )
-    return verdict
+    const wouldEnd = isSuccess(verdict) || deadlines.isTimeUp(verdict, elapsed)
+    const isBadNews = newlyLacksKey || (wouldEnd && verdict.status !== 'deployed')
+    if (!isBadNews) return verdict
+    return decide(deps.expected, seen, podHistory, await keyRecords.readAnew())
   }
 
   let isWholeNamespace = false
@@ -104,15 +81,20 @@ export async function watchRollout(
     if (signal.aborted) break
 
     const elapsed = seconds() - startedAt
-    const verdict = await judge(seen, elapsed, awaitsVolume)
+    const { hasPodStarted } = updatePodHistory(podHistory, seen, elapsed, awaitsVolume)
+    // Responses from before a pod's start say nothing about its key.
+    if (hasPodStarted) keyRecords.expire()
+    const verdict = await judge(seen, elapsed, hasPodStarted)
+    deadlines.recordObstacles(verdict.obstacles, elapsed)
+
     // Success needs a look at the whole namespace, where pods of an earlier release may still run.
     if (isSuccess(verdict) && !isWholeNamespace) {
       isWholeNamespace = true
       continue
     }
-    if (endsWatch(verdict, elapsed)) {
+    if (isSuccess(verdict) || deadlines.isTimeUp(verdict, elapsed)) {
       const pods = isClusterState(seen) ? seen.pods : []
-      return { status: verdict.status, reasons: explain(verdict, isOverdue), pods }
+      return { status: verdict.status, reasons: explain(verdict, deadlines.isOverdue), pods }
     }
 
     for (const obstacle of verdict.obstacles) notices.showOnce(obstacle)
@@ -123,6 +105,56 @@ export async function watchRollout(
 }
 
 const isClusterState = (seen: Observation): seen is ClusterState => 'pods' in seen
+
+type PodHistory = {
+  uptimes: ReturnType<typeof trackUptimes>
+  crashes: ReturnType<typeof trackEarlierCrashes>
+}
+
+function updatePodHistory(
+  { uptimes, crashes }: PodHistory,
+  seen: Observation,
+  elapsed: number,
+  awaitsVolume: boolean,
+): { hasPodStarted: boolean } {
+  if (!isClusterState(seen)) return { hasPodStarted: false }
+  crashes.update(elapsed, seen.pods, awaitsVolume)
+  return { hasPodStarted: uptimes.update(elapsed, seen) }
+}
+
+function decide(
+  expected: Expected,
+  seen: Observation,
+  { uptimes, crashes }: PodHistory,
+  records: KeyRecords | NoRecords,
+): RolloutVerdict {
+  if (!isClusterState(seen)) return seen // Already a verdict: the workload is gone or unreadable.
+  return decideRollout({
+    ...seen,
+    expected,
+    records,
+    upSecondsOf: uptimes.of,
+    isEarlierCrash: crashes.has,
+  })
+}
+
+/** Time is up after the timeout, or once an obstacle is overdue: it has lasted for its `patienceSeconds`. */
+function trackDeadlines(timeoutSeconds: number) {
+  const ages = createAges()
+  const isOverdue = ({ id, patienceSeconds }: Obstacle): boolean => ages.of(id) >= patienceSeconds
+  return {
+    isOverdue,
+    isTimeUp: (verdict: RolloutVerdict, elapsed: number): boolean =>
+      elapsed - timeoutSeconds >= graceSecondsOf(verdict) || verdict.obstacles.some(isOverdue),
+    recordObstacles(obstacles: readonly Obstacle[], elapsed: number): void {
+      const initialAge = 0
+      ages.update(
+        elapsed,
+        obstacles.map(({ id }) => [id, initialAge]),
+      )
+    },
+  }
+}
 
 type Notices = {
   /** No obstacle with this cause has been shown. */
