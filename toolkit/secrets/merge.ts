@@ -1,6 +1,8 @@
 /**
  * Merges the vaults of two branches, secret by secret. Every checkout gets the same ciphertext from
  * the same vaults, so a job that does not commit the result publishes the same release each time.
+ * A side is one branch's vault. A secret has a name, and its value is stored under an entry: `NAME` or
+ * `eigenx/env/NAME`. Its references stand in for the value in a manifest.
  * @module
  */
 import { hkdfSync } from 'node:crypto'
@@ -244,7 +246,7 @@ function versionOf({ index }: IndexedVault, name: string): string | undefined {
   )
 }
 
-/** A secret's entry is `NAME` or `eigenx/env/NAME`. @returns `undefined` if this side has no value. */
+/** @returns `undefined` if this side has no value. */
 function findStored(
   { content: { values } }: IndexedVault,
   name: string,

@@ -1,6 +1,7 @@
 /**
  * A vault is one version of an app's secrets: the values, and a public index. The index includes the
- * environment as sealed to the app, so `prepare` and `publish` need no key.
+ * environment as sealed to the app, so `prepare` and `publish` need no key. Its summary, which goes
+ * on chain, has each secret's current version. Its lineage has the earlier versions, for merges.
  * @module
  */
 import { randomBytes } from 'node:crypto'
@@ -98,13 +99,18 @@ export function summariseUnindexed(
   { values }: Pick<VaultContent, 'values'>,
   encryptedEnv: string,
 ): SecretsSummary {
-  const words = mnemonicOf({ values })
+  const mnemonic = fingerprintMnemonic({ values })
   return {
     revision: fingerprint(encryptedEnv),
     updatedAt: 0,
     entries: Object.fromEntries(Object.keys(values).map((entry) => [entry, FIRST_VERSION])),
-    ...(words !== undefined && { mnemonic: fingerprint(`eigenx-tee/mnemonic/v1 ${words}`) }),
+    ...(mnemonic !== undefined && { mnemonic }),
   }
+}
+
+function fingerprintMnemonic(content: Pick<VaultContent, 'values'>): string | undefined {
+  const words = mnemonicOf(content)
+  return words === undefined ? undefined : fingerprint(`eigenx-tee/mnemonic/v1 ${words}`)
 }
 
 /**
@@ -145,6 +151,7 @@ type Change = {
   now: number
   /** Secrets that the command set or removed, also to no effect. */
   named: ReadonlySet<string>
+  /** The user typed the name MNEMONIC, which is consent to another wallet. */
   choosesWallet: boolean
   /** The chain must learn of this change, although the values may stay. */
   needsRelease: boolean
@@ -165,32 +172,23 @@ export function nextIndex(before: OpenVault, change: Change): VaultIndex {
   // References are not in the ciphertext, so they can change without sealing again.
   if (index && isSame && !change.needsRelease) return { ...index, references }
 
-  // Called only to refuse an invalid mnemonic.
-  if (values[MNEMONIC] !== undefined) normaliseMnemonic(values[MNEMONIC])
+  refuseInvalidMnemonic(content)
   const sealed = sealTo(target, environmentOf(content))
 
-  // Each changed secret gets a new version, and so does a changed target.
-  let lineage = index?.lineage ?? NO_LINEAGE
-  if (isRetargeted) lineage = changeSetting(lineage, TARGET, now)
-  const versioned = changeSecrets(
-    { summary: index?.summary, lineage },
+  // A changed target gets a new version, and so does each changed secret.
+  const oldLineage = index?.lineage ?? NO_LINEAGE
+  const { versions, lineage } = changeSecrets(
+    {
+      summary: index?.summary,
+      lineage: isRetargeted ? changeSetting(oldLineage, TARGET, now) : oldLineage,
+    },
     { entries: Object.keys(values), changed, now },
   )
+  const summary = nextSummary(index, change, sealed, versions)
 
-  const summary = {
-    // Gives the fingerprints of the ciphertext and the mnemonic. Its time and versions are replaced.
-    ...summariseUnindexed(content, Buffer.from(sealed).toString('hex')),
-    updatedAt: Math.max(now, index?.summary.updatedAt ?? 0),
-    ...versioned.versions,
-    ...(index?.base && { base: index.base.revision }),
-  }
-  // The version of the mnemonic to which the user has consented.
-  const wallet = change.choosesWallet ? versionsByName(summary).get(MNEMONIC) : undefined
-
+  const defaults = { createdAt: now, unsigned: [] }
   return {
-    // An existing index overrides these two.
-    createdAt: now,
-    unsigned: [],
+    ...defaults,
     ...index,
     target,
     ciphertext: toBase64(sealed),
@@ -198,8 +196,36 @@ export function nextIndex(before: OpenVault, change: Change): VaultIndex {
     references,
     keys,
     history: index ? [...index.history, index.summary.revision].slice(-MAX_HISTORY) : [],
-    lineage: { ...versioned.lineage, ...(wallet !== undefined && { wallet }) },
+    lineage: change.choosesWallet ? withWalletConsent(lineage, summary) : lineage,
   }
+}
+
+function refuseInvalidMnemonic({ values }: VaultContent): void {
+  const mnemonic = values[MNEMONIC]
+  if (mnemonic !== undefined) normaliseMnemonic(mnemonic) // Throws with the cause.
+}
+
+function nextSummary(
+  oldIndex: VaultIndex | undefined,
+  { content, now }: Change,
+  sealed: Uint8Array,
+  { entries, ...removals }: Pick<SecretsSummary, 'entries' | 'removed' | 'since'>,
+): SecretsSummary {
+  const mnemonic = fingerprintMnemonic(content)
+  return {
+    revision: fingerprint(Buffer.from(sealed).toString('hex')),
+    updatedAt: Math.max(now, oldIndex?.summary.updatedAt ?? 0),
+    entries,
+    ...(mnemonic !== undefined && { mnemonic }),
+    ...removals,
+    ...(oldIndex?.base && { base: oldIndex.base.revision }),
+  }
+}
+
+/** Records that the user has consented to the current version of the mnemonic. */
+function withWalletConsent(lineage: Lineage, summary: SecretsSummary): Lineage {
+  const mnemonicVersion = versionsByName(summary).get(MNEMONIC)
+  return mnemonicVersion === undefined ? lineage : { ...lineage, wallet: mnemonicVersion }
 }
 
 /** Naming a secret settles its merge conflict, which is a change even if the value stays. */

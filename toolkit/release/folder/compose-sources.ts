@@ -69,6 +69,7 @@ export function formatInit({ folder, lock }: LockedApp): string {
 
 /**
  * Compares each source (a path as the lock file records it) with its entry (what is on disk now).
+ * A source's id is its path with the variables of .env unexpanded.
  * @param sealed - Absent if the user cannot open the secrets.
  */
 export async function compareSources(
@@ -100,56 +101,74 @@ export async function compareSources(
   const presentFolders: string[] = []
   for (const source of lock.sources.filter(({ id }) => id !== DOTENV)) {
     const { id, kind } = source
+    const isFile = kind === 'public' || kind === 'private'
     const path = pathOfId(composeFolder, id, variables)
-    const entry = path === undefined ? undefined : await readEntry(io, folder, path)
-    // A path with a variable would show the variable's value.
-    const name = path === undefined || hasVariable(id) ? id : fromHere(path)
-
-    if (path === undefined || entry === undefined || entry.kind === 'missing') {
-      // A checkout may lack a whole mount. Only a file that has left its folder counts as an edit.
-      const isDeleted =
-        entry?.kind === 'missing' &&
-        kind === 'public' &&
-        presentFolders.some((parent) => isBelow(id, parent))
-      if (isDeleted) result.changed.push(name)
-      else if (kind === 'public' || kind === 'private') result.unread.push(name)
+    if (path === undefined) {
+      // The id has a variable whose value is unknown.
+      if (isFile) result.unread.push(id)
       continue
     }
 
-    switch (kind) {
-      case 'public': {
-        const outcome = comparePublicFile(source, entry)
-        // Callers use `unchanged` as paths, which an id with a variable is not.
-        if (outcome !== 'unchanged' || !hasVariable(id)) result[outcome].push(name)
-        break
-      }
-      case 'private':
-      case 'absent': {
-        // The lock file has no fingerprint of a private file, so only the sealed values show an edit.
-        const secrets = sealed && listEditedSecrets(lock, source, entry, sealed)
-        if (secrets === undefined) result.unread.push(name)
-        else if (secrets.length > 0) result.edited.push({ file: name, secrets })
-        break
-      }
-      case 'folder':
-        // Its known files are sources of their own, so only new files count here.
-        if (entry.kind === 'folder') {
-          presentFolders.push(id)
-          const newNames = entry.names.filter((child) => !lockedIds.has(childId(id, child)))
-          for (const child of await listMountable(io, folder, path, newNames))
-            result.changed.push(join(name, child))
-        } else result.changed.push(name)
-        break
-      case 'data':
-        // A folder of the volume. Its local files never reach the pod, so they need not be readable.
-        if (!isFolder(entry)) result.changed.push(name)
-        else if (entry.kind === 'folder' && hasFiles(entry.names)) result.uncopied.push(name)
-        break
-      case 'empty':
-        if (entry.kind !== 'folder' || hasFiles(entry.names)) result.changed.push(name)
+    const entry = await readEntry(io, folder, path)
+    // A path with a variable would show the variable's value.
+    const name = hasVariable(id) ? id : fromHere(path)
+    if (entry.kind === 'missing') {
+      // A checkout may lack a whole mount. Only a file that has left its folder counts as an edit.
+      const isDeleted = kind === 'public' && presentFolders.some((parent) => isBelow(id, parent))
+      if (isDeleted) result.changed.push(name)
+      else if (isFile) result.unread.push(name)
+      continue
     }
+
+    if (kind === 'folder' && entry.kind === 'folder') {
+      presentFolders.push(id)
+      // Its known files are sources of their own, so only new files count here.
+      const newNames = entry.names.filter((child) => !lockedIds.has(childId(id, child)))
+      for (const child of await listMountable(io, folder, path, newNames))
+        result.changed.push(join(name, child))
+    }
+
+    const finding = compareEntry(lock, source, entry, sealed)
+    if (finding?.list === 'edited') result.edited.push({ file: name, secrets: finding.secrets })
+    else if (finding) result[finding.list].push(name)
   }
   return result
+}
+
+/** The list of a `Comparison` in which a source belongs. */
+type Finding = { list: Exclude<keyof Comparison, 'edited'> } | { list: 'edited'; secrets: string[] }
+
+/** For a source that exists on disk. @returns `undefined` if there is nothing to report. */
+function compareEntry(
+  lock: Lock,
+  source: Source,
+  entry: Exclude<Entry, { kind: 'missing' }>,
+  sealed: OpenVariables | undefined,
+): Finding | undefined {
+  const hasLocalFiles = entry.kind === 'folder' && hasFiles(entry.names)
+  switch (source.kind) {
+    case 'public': {
+      const list = comparePublicFile(source, entry)
+      // Callers use `unchanged` as paths, which an id with a variable is not.
+      return list === 'unchanged' && hasVariable(source.id) ? undefined : { list }
+    }
+    case 'private':
+    case 'absent': {
+      // The lock file has no fingerprint of a sealed file, or of one that did not exist yet. So only
+      // the sealed values show an edit.
+      const secrets = sealed && listEditedSecrets(lock, source, entry, sealed)
+      if (secrets === undefined) return { list: 'unread' }
+      return secrets.length > 0 ? { list: 'edited', secrets } : undefined
+    }
+    case 'folder':
+      return entry.kind === 'folder' ? undefined : { list: 'changed' }
+    case 'data':
+      // A folder of the volume. Its local files never reach the pod, so they need not be readable.
+      if (!isFolder(entry)) return { list: 'changed' }
+      return hasLocalFiles ? { list: 'uncopied' } : undefined
+    case 'empty':
+      return entry.kind === 'folder' && !hasLocalFiles ? undefined : { list: 'changed' }
+  }
 }
 
 const isFolder = (entry: Entry): boolean =>

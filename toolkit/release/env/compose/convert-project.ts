@@ -71,7 +71,7 @@ export const credentialTest = (
 
 /** The conversion is pure, so it runs again until it asks for no file or image that is still unread. */
 export async function convertProject(io: Io, input: ProjectInput): Promise<Converted> {
-  const { app, setup, env, owners, ...rest } = input
+  const { app, setup, env, owners, ...options } = input
   const folder = resolve(app, setup.folder)
   const root = resolve(app, setup.root)
   const file = setup.file === '-' ? 'standard input' : join(app, setup.file)
@@ -83,43 +83,42 @@ export async function convertProject(io: Io, input: ProjectInput): Promise<Conve
   const images = new ProjectImages()
   const answers = new Map(setup.answers)
 
-  const project: Project = {
+  const project: Omit<Project, 'controlsApp'> = {
     ...setup,
-    ...rest,
+    ...options,
     file,
     folder,
     // Mounts may come from where `init` ran, but a whole home folder does not count as the project.
     roots: root === homedir() ? [folder] : [folder, root],
-    controlsApp: () => false, // A stand-in: see below.
     entry: (path) => files.request(path),
     answerOf: (path) => answers.get(path),
     image: (name, withUsers) => images.request(name, withUsers),
   }
-  // The real `controlsApp` needs the variables of .env, and reading those needs a project.
-  const controlsApp = credentialTest(new Reader(project).variablesIn(dotenv, DOTENV), owners)
 
-  const convertUntilAllRead = async (newAnswers: Answers): Promise<Converted> => {
-    for (const [path, answer] of newAnswers) answers.set(path, answer)
+  // `controlsApp` finds credentials, such as the owner's key. It needs .env, so .env is read without it.
+  const dotenvReader = new Reader({ ...project, controlsApp: () => false })
+  const controlsApp = credentialTest(dotenvReader.variablesIn(dotenv, DOTENV), owners)
+
+  async function convertUntilAllRead(): Promise<Converted> {
     for (;;) {
       // Each pass fills these two again, through `project.entry` and `project.image`.
       files.unread.clear()
       images.requested.clear()
-      const result = convertCompose({ ...project, controlsApp })
+      const attempt = convertCompose({ ...project, controlsApp })
 
       // Files come first: an image's name may depend on a file that is unread.
       if (files.unread.size > 0) await files.load(io, input, file)
       else if (images.listUnread().length > 0) await images.load(io)
-      else
-        return {
-          ...result,
-          file,
-          images: images.whichWereRead(),
-          answers,
-          withAnswers: convertUntilAllRead,
-        }
+      else return { ...attempt, file, images: images.whichWereRead(), answers, withAnswers }
     }
   }
-  return convertUntilAllRead(new Map())
+
+  function withAnswers(newAnswers: Answers): Promise<Converted> {
+    for (const [path, answer] of newAnswers) answers.set(path, answer)
+    return convertUntilAllRead()
+  }
+
+  return convertUntilAllRead()
 }
 
 /** The files and folders that the conversion asks for. Until one is loaded, it counts as missing. */
