@@ -1,6 +1,10 @@
 /**
  * Assesses one initdata document. It passes only if every part of it is understood, and nothing but
  * its images and what is shown for review decides what runs. Pure.
+ *
+ * Any agent policy has an `analysis`, which is an outline. Only one whose rules are known also has
+ * a `policy`, with every field. The container guard is a hook in the guest that runs before each
+ * container starts. The guard table, in the initdata, lists the variables and files that it adds.
  * @module
  */
 import { type EigenxConfig, parseStoredEigenxToml } from '../../helper/config/eigenx-toml.ts'
@@ -94,37 +98,29 @@ export function toWorkload(
   files: FileContents = new Map(),
 ): Workload {
   const { analysis, findings } = analyseFiles(data)
-  // `analysis` outlines any agent policy. `policy` has every field, but only under known rules.
   const policy = readPolicy(data, analysis)
   const config = unlessRefused(() => parseStoredEigenxToml(data['eigenx.toml'] ?? ''))
   const hasGuardedStart = findings.some(({ code }) => code === 'GUARDED_START')
   const guardTable = hasGuardedStart ? readGuardTable(data) : undefined
 
-  const containersWith = (volume: EigenxConfig['volume']): readonly Container[] =>
-    applyGuard(markFillable(applyVolume(policy?.containers ?? [], volume)), guardTable, files)
-  const shownContainers = containersWith(config?.volume)
-  // The policy has a placeholder mount where the persistent volume goes. Reviews of 0.6.0 hashed
-  // that placeholder, so it stays in the review of any volume that 0.6.0 could release.
-  const reviewedContainers = isReviewedAsPlaceholder(config?.volume)
-    ? containersWith(undefined)
-    : shownContainers
-  const pod = podContextOf(reviewedContainers, analysis, config)
+  const containers = resolveContainers(policy, config?.volume, guardTable, files)
+  const pod = podContextOf(containers.toReview, analysis, config)
 
-  const outlinedContainers = analysis?.containers.filter(({ isSandbox }) => !isSandbox) ?? []
-  const remainingFindings = findings
+  const outlines = analysis?.containers.filter(({ isSandbox }) => !isSandbox) ?? []
+  const reportedFindings = findings
     .filter(({ code }) => !ASSESSED_BY_FIELD.has(code))
     .map(rewordForUsers)
   const guestSettings = listGuestSettings(data, findings)
   const settings = [
     ...listOlderRules(analysis, findings),
     ...listPolicySettings(analysis, policy),
-    ...listUnguarded(reviewedContainers, config),
+    ...listUnguarded(containers.toReview, config),
     ...listFileSettings(data, config),
   ]
 
   const containerDetails = policy
-    ? shownContainers.flatMap((container) => describeContainer(container, pod))
-    : outlinedContainers.flatMap(outlineContainer)
+    ? containers.toShow.flatMap((container) => describeContainer(container, pod))
+    : outlines.flatMap(outlineContainer)
   const runs = [
     ...containerDetails,
     ...describePolicy(analysis, policy),
@@ -134,30 +130,46 @@ export function toWorkload(
     ...describeDiskServer(config?.volume),
     ...linesOf('eigenx.toml', data),
     ...guestSettings,
-    ...describeRefusals(remainingFindings),
+    ...describeRefusals(reportedFindings),
   ]
 
   return {
     sha384: bytesToHex(sha384),
     digest: `${algorithm}:${bytesToHex(digest)}`,
-    images: outlinedContainers.map(
+    images: outlines.map(
       ({ image }) => image?.reference ?? 'an image that the policy does not name',
     ),
-    containers: reviewedContainers,
+    containers: containers.toReview,
     pod,
     settings,
     config,
     logRecipients: listLogRecipients(data),
     runs,
-    warnings: listWarnings(remainingFindings, analysis),
+    warnings: listWarnings(reportedFindings, analysis),
     problem: findProblem(
-      remainingFindings,
+      reportedFindings,
       analysis,
-      policy ? reviewedContainers : undefined,
+      policy ? containers.toReview : undefined,
       config,
     ),
-    reviews: listReviews(reviewedContainers, pod, guestSettings),
+    reviews: listReviews(containers.toReview, pod, guestSettings),
   }
+}
+
+/** The policy's containers as they start: with the volume's mounts, and what the guard adds. */
+function resolveContainers(
+  policy: PolicyData | undefined,
+  volume: EigenxConfig['volume'],
+  guardTable: GuardTable | undefined,
+  files: FileContents,
+): Record<'toShow' | 'toReview', readonly Container[]> {
+  const declared = policy?.containers ?? []
+  const toShow = applyGuard(markFillable(applyVolume(declared, volume)), guardTable, files)
+  if (!isReviewedAsPlaceholder(volume)) return { toShow, toReview: toShow }
+
+  // Users keep the hashes of reviews. 0.6.0 hashed the policy's placeholder mounts in place of the
+  // volume's, so `applyVolume` is skipped for any volume that 0.6.0 could release.
+  return { toShow, toReview: applyGuard(markFillable(declared), guardTable, files) }
 }
 
 function podContextOf(

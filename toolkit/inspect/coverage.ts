@@ -1,4 +1,9 @@
-/** The Source row for every holder of the key, and the reviews that an inspection requires. @module */
+/**
+ * Coverage: how much of an app's code and settings its images' build provenance accounts for.
+ * The rest needs a review, which the user accepts by its hash. Until then it is "open".
+ * A holder is a release that had, has or will get the app's key.
+ * @module
+ */
 
 import { PHRASES } from '../assessment/labels.ts'
 import { type ReadImageConfig, readImageConfigs } from '../assessment/overrides.ts'
@@ -37,7 +42,11 @@ export type Coverage = {
   app: AppFacts
 }
 
-/** @param holders - Every release that had, has or will get the key. */
+type ReviewOutcome = ReturnType<typeof reviewStrictly>
+
+const NOT_COVERED = toReview('has a command or settings that its provenance does not cover')
+const BLOCKED_BY_OUTAGE = unknown('cannot be reviewed while a registry is unavailable')
+
 export async function checkCoverage(
   app: AppFacts,
   holders: readonly Assessed[],
@@ -64,19 +73,6 @@ export async function checkCoverage(
   const { entries, unreviewed } = outcome
   const reviewed = new Set([...outcome.reviewed].map(({ id }) => id))
 
-  // Strict reviews take the place of a release's own reviews.
-  const dropReviewsIfStrict = (holder: Assessed): Assessed =>
-    options.strict ? withoutReviews(holder) : holder
-  // Gives the verdict to each holder with "open" settings: those that the user has not accepted.
-  const markUnacceptedReleases = (verdict: Verdict): AppFacts => {
-    const mark = (holder: Assessed): Assessed =>
-      withVerdict(
-        dropReviewsIfStrict(holder),
-        outcome.openSettings.has(holder) ? verdict : undefined,
-      )
-    return replaceReleases(app, new Map(holders.map((holder) => [holder, mark(holder)])))
-  }
-
   // An outage can change the hash of a review, and such a hash is not offered for acceptance.
   const outages = [...provenance.outages.values(), ...configOutages]
   const stableReviews = outages.length > 0 ? keepStableReviews(entries, holders) : entries
@@ -89,37 +85,59 @@ export async function checkCoverage(
       row: withOutages(provenance.row, outages),
       reviews: stableReviews,
       unattested: unattested.filter((image) => !provenance.outages.has(image)),
-      app: markUnacceptedReleases(unknown('cannot be reviewed while a registry is unavailable')),
+      app: withVerdictOnOpenHolders(app, holders, outcome, options, BLOCKED_BY_OUTAGE),
     }
 
-  // Valid provenance is not enough: the checked images must also be all that the holders could run.
-  let coverageVerdict: Verdict | undefined
-  if (provenance.row.result === 'passed')
-    coverageVerdict = worstVerdict(
-      evaluateSources(app, holders.map(dropReviewsIfStrict), sources, options.repositories),
-      outcome.hasOpenImages
-        ? toReview('Such an image needs a review with its settings.')
-        : undefined,
-    )
-
+  const coverageVerdict =
+    provenance.row.result === 'passed'
+      ? judgeCoverage(app, holders, sources, outcome, options)
+      : undefined
   const unreadConfigCount = sources.filter(({ image }) => configs.get(image) === undefined).length
+  const warnings = listWarnings(outcome, unattested)
   return {
-    row: extendRow(
-      provenance.row,
-      coverageVerdict,
-      unreadConfigCount,
-      listWarnings(outcome, unattested),
-    ),
+    row: extendRow(provenance.row, coverageVerdict, unreadConfigCount, warnings),
     sources,
     unreviewed,
     reviewed,
     reviews: entries,
     unattested,
-    app: markUnacceptedReleases(
-      toReview('has a command or settings that its provenance does not cover'),
-    ),
+    app: withVerdictOnOpenHolders(app, holders, outcome, options, NOT_COVERED),
   }
 }
+
+/** Valid provenance is not enough: the checked images must also be all that the holders could run. */
+function judgeCoverage(
+  app: AppFacts,
+  holders: readonly Assessed[],
+  sources: readonly ImageSource[],
+  { hasOpenImages }: ReviewOutcome,
+  { strict, repositories }: CoverageOptions,
+): Verdict {
+  const judged = holders.map((holder) => dropReviewsIfStrict(holder, strict))
+  return worstVerdict(
+    evaluateSources(app, judged, sources, repositories),
+    hasOpenImages ? toReview('Such an image needs a review with its settings.') : undefined,
+  )
+}
+
+function withVerdictOnOpenHolders(
+  app: AppFacts,
+  holders: readonly Assessed[],
+  { openSettings }: ReviewOutcome,
+  { strict }: CoverageOptions,
+  verdictIfOpen: Verdict,
+): AppFacts {
+  const replacements = new Map<Assessed, Assessed>()
+  for (const holder of holders) {
+    const verdict = openSettings.has(holder) ? verdictIfOpen : undefined
+    replacements.set(holder, withVerdict(dropReviewsIfStrict(holder, strict), verdict))
+  }
+  return replaceReleases(app, replacements)
+}
+
+/** Strict reviews take the place of those that a release's own assessment asks for. */
+const dropReviewsIfStrict = (holder: Assessed, isStrict = false): Assessed =>
+  isStrict ? withoutReviews(holder) : holder
 
 function checkProvenance(holders: readonly Assessed[], options: SourceOptions): Promise<Sources> {
   const newestFirst = holders.toReversed().flatMap((holder) => holder.images)
@@ -128,11 +146,12 @@ function checkProvenance(holders: readonly Assessed[], options: SourceOptions): 
   const workloads = holders.flatMap((holder) => holder.workloads)
   const containers = workloads.flatMap((workload) => workload.containers)
   const reviewable = new Set(containers.map(({ image }) => image))
-  return sourceRow(images, true, options, reviewable)
+  const isCompleteList = true
+  return sourceRow(images, isCompleteList, options, reviewable)
 }
 
 function listWarnings(
-  { openSettings, hasOpenImages }: ReturnType<typeof reviewStrictly>,
+  { openSettings, hasOpenImages }: ReviewOutcome,
   unattested: readonly string[],
 ): string[] {
   const warnings: string[] = []

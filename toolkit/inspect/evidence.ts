@@ -55,6 +55,7 @@ type Crl = Parameters<typeof openSnpCrl>[0]
 type Collateral = { crls: readonly Crl[]; tdx?: TdxCollateral | undefined }
 /** The AMD product or Intel platform whose collateral a verification has asked for. */
 type Wanted = { product?: string; fmspc?: string }
+type OnLookup = (lookup: Wanted) => void
 type Services = KmsConfig['collateral']
 type Policy = ReturnType<typeof settingsAt>
 
@@ -66,18 +67,19 @@ export function createEvidenceVerifier(
   return async (signer, attestation) => {
     const certificates = await fetchMissingVcek(attestation.evidence, config.collateral, anchors)
 
-    const wanted: Wanted = {}
-    const verifyWith = (collateral: Collateral): Attested => {
+    const verifyWith = (collateral: Collateral, onLookup?: OnLookup): Attested => {
       const nowSeconds = Math.floor(now().getTime() / 1000)
       const policy = settingsAt(decisionSettings(config), nowSeconds)
-      const trust = createTrust(anchors, collateral, nowSeconds, wanted)
+      const trust = createTrust(anchors, collateral, nowSeconds, onLookup)
       const input = { ...signer, attestation, certificates, trust, policy, nowSeconds }
       return describeAttested(verifyAttestation(input), policy, nowSeconds)
     }
 
-    // The first attempt has no collateral. If it needs some, it records which in `wanted`.
+    // Only the verifier knows which collateral the evidence needs. So try without any, note what
+    // the verifier looks up, and fetch that for a second attempt.
+    const wanted: Wanted = {}
     try {
-      return verifyWith({ crls: [] })
+      return verifyWith({ crls: [] }, (lookup) => Object.assign(wanted, lookup))
     } catch (error) {
       if (!lacksCollateral(error)) throw error
     }
@@ -85,12 +87,11 @@ export function createEvidenceVerifier(
   }
 }
 
-/** @param wanted - Receives what the verifier looks up. */
 function createTrust(
   anchors: Anchors,
   { crls, tdx }: Collateral,
   nowSeconds: number,
-  wanted: Wanted,
+  onLookup?: OnLookup,
 ): EvidenceTrust {
   return {
     anchors: anchors.snp,
@@ -98,7 +99,7 @@ function createTrust(
     revocation: {
       memory: createSnpRevocationMemory(),
       lists: (product) => {
-        wanted.product = product
+        onLookup?.({ product })
         return crls.map((crl) => openSnpCrl(crl, anchors.snp, new Map(), nowSeconds))
       },
     },
@@ -106,7 +107,7 @@ function createTrust(
       anchors: anchors.tdx,
       sources: {
         findCollateral: ({ fmspc }) => {
-          wanted.fmspc = fmspc
+          onLookup?.({ fmspc })
           return tdx
         },
       },

@@ -104,14 +104,24 @@ export async function inspectApp(input: Inspection): Promise<Report> {
   if (app === undefined) return unread('The app is not known: name it with --app.')
   const read = await readChain(input, app)
   if (typeof read === 'string') return unread(`The chain could not be read: ${read}`)
-  const [set, facts] = read
+  const [operatorSet, facts] = read
   if (facts.status === 'NONE') {
     const reason = 'The network’s registry has no such app.'
     return unread(reason, row('Control', 'failed', reason))
   }
 
-  const live = await checkLive(input, { visit, app, isAppClaimed: head.isAppClaimed, set, facts })
-  return conclude({ ...head, block: facts.block, ...(await evaluateApp(input, set, facts, live)) })
+  const live = await checkLive(input, {
+    visit,
+    app,
+    isAppClaimed: head.isAppClaimed,
+    operatorSet,
+    facts,
+  })
+  return conclude({
+    ...head,
+    block: facts.block,
+    ...(await evaluateApp(input, operatorSet, facts, live)),
+  })
 }
 
 const readImageConfig: ReadImageConfig = async (reference) =>
@@ -120,36 +130,36 @@ const readImageConfig: ReadImageConfig = async (reference) =>
 /** Everything that follows from the chain's state, the registries and the rows of the visit. */
 export async function evaluateApp(
   input: Partial<CoverageOptions> & Pick<Inspection, 'minDelay' | 'earlier'>,
-  set: SetFacts,
-  facts: AppFacts,
+  operatorSet: SetFacts,
+  appOnChain: AppFacts,
   live: LiveResult,
 ): Promise<Omit<Findings, keyof Subject>> {
-  const generations = listGenerationsInUse(facts, live)
+  const generations = listGenerationsInUse(appOnChain, live)
   // The releases that had, have or will get a key of these generations.
-  const holders = allHoldersOf(facts, generations)
+  const holders = allHoldersOf(appOnChain, generations)
 
+  // What build provenance does not cover needs the user's review, which affects releases' verdicts.
   const options = { repositories: [], accepted: [], readImageConfig, ...input }
-  const coverage = await checkCoverage(facts, holders, options)
-  // `app` is `facts`, with the outcome of the reviews in the verdicts of its releases.
-  const { app } = coverage
-  const state = stateOf(app, set)
-  const chainRows = listChainRows(coverage, set, holders, generations, options)
+  const sourceCheck = await checkCoverage(appOnChain, holders, options)
+  const reviewedApp = sourceCheck.app
+  const state = stateOf(reviewedApp, operatorSet)
+  const chainRows = listChainRows(sourceCheck, operatorSet, holders, generations, options)
 
   return {
     rows: [...chainRows, ...live.rows],
     state,
-    releases: listReleases(app, (release) => custodyIn(set, release)),
-    threshold: set.epoch?.threshold ?? null,
-    operators: set.members,
-    sources: coverage.sources,
-    reviews: coverage.reviews,
+    releases: listReleases(reviewedApp, (release) => custodyIn(operatorSet, release)),
+    threshold: operatorSet.epoch?.threshold ?? null,
+    operators: operatorSet.members,
+    sources: sourceCheck.sources,
+    reviews: sourceCheck.reviews,
     isStrict: input.strict === true,
-    unreviewed: coverage.unreviewed,
-    unattested: coverage.unattested,
-    trustedClouds: listTrustedClouds(holders, set.methods ?? []),
-    secretAddresses: secretAddressesOf(app),
-    hasVolume: hasVolume(facts, holders),
-    isOwnerRegistrar: isOwnerRegistrar(app, set),
+    unreviewed: sourceCheck.unreviewed,
+    unattested: sourceCheck.unattested,
+    trustedClouds: listTrustedClouds(holders, operatorSet.methods ?? []),
+    secretAddresses: secretAddressesOf(reviewedApp),
+    hasVolume: hasVolume(appOnChain, holders),
+    isOwnerRegistrar: isOwnerRegistrar(reviewedApp, operatorSet),
     liveRelease: live.release ?? null,
     changes: input.earlier ? changesSince(input.earlier.state, state) : null,
   }
@@ -162,36 +172,36 @@ function listGenerationsInUse(facts: AppFacts, live: LiveResult): number[] {
 }
 
 function listChainRows(
-  coverage: Coverage,
-  set: SetFacts,
+  sourceCheck: Coverage,
+  operatorSet: SetFacts,
   holders: readonly Assessed[],
   generations: number[],
   options: CoverageOptions & Pick<Inspection, 'minDelay'>,
 ): Row[] {
-  const { app } = coverage
+  const { app } = sourceCheck
 
   // With --repo, exit code 0 says that nothing but that source ran, so no review may be open.
   const isReviewDue =
-    options.repositories.length > 0 && coverage.reviews.some((review) => !review.isAccepted)
+    options.repositories.length > 0 && sourceCheck.reviews.some((review) => !review.isAccepted)
   const requireIfDue = (check: Row): Row => ({ ...check, required: check.required || isReviewDue })
 
   // A row that depends on a review passes only by the user's acceptance, and is marked so.
-  const hasCodeReview = ({ id }: Assessed): boolean => coverage.reviewed.has(id)
+  const hasCodeReview = ({ id }: Assessed): boolean => sourceCheck.reviewed.has(id)
   const hasReview = (release: Assessed): boolean =>
     hasCodeReview(release) || release.reviews.identity.length > 0
   // With --strict, the releases' own reviews do not apply.
   const hasSourceReview =
-    coverage.unattested.length > 0 ||
+    sourceCheck.unattested.length > 0 ||
     (!options.strict && holders.some(({ reviews }) => reviews.code.length > 0))
   const hasHistoryReview = findHolders(app.releases, generations).some(hasCodeReview)
 
   return [
-    operatorsRow(set),
+    operatorsRow(operatorSet),
     controlRow(app, options.minDelay),
     markAccepted(requireIfDue(releaseRow(app)), runningOf(app).some(hasReview)),
-    markAccepted(coverage.row, hasSourceReview),
-    markAccepted(requireIfDue(historyRow(app, set, generations)), hasHistoryReview),
-    markAccepted(requireIfDue(pendingRow(app, set)), comingOf(app).some(hasReview)),
+    markAccepted(sourceCheck.row, hasSourceReview),
+    markAccepted(requireIfDue(historyRow(app, operatorSet, generations)), hasHistoryReview),
+    markAccepted(requireIfDue(pendingRow(app, operatorSet)), comingOf(app).some(hasReview)),
   ]
 }
 
@@ -217,8 +227,8 @@ function readChain({ network, rpcUrls, initdata = [], accepted, now }: Inspectio
     const { appController } = contracts
     const reader = withStoredReleases(chain.reader, appController, contracts)
     try {
-      const set = await readSet(chain, now().getTime() / 1000)
-      const masterPublicKey = set.pinnedKey ?? set.epoch?.masterPublicKey
+      const operatorSet = await readSet(chain, now().getTime() / 1000)
+      const masterPublicKey = operatorSet.pinnedKey ?? operatorSet.epoch?.masterPublicKey
       const { avs, operatorSetId } = contracts
       const expected = {
         app,
@@ -228,7 +238,7 @@ function readChain({ network, rpcUrls, initdata = [], accepted, now }: Inspectio
         masterPublicKey,
       }
       return [
-        set,
+        operatorSet,
         await readApp({ reader, appController, app }, initdata, { accepted, expected }),
       ] as const
     } catch (error) {
@@ -242,17 +252,17 @@ type Seen = {
   visit: Visit | string | undefined
   app: Address
   isAppClaimed: boolean
-  set: SetFacts
+  operatorSet: SetFacts
   facts: AppFacts
 }
 
 async function checkLive(
   { network, anchors, now, wallets = [] }: Inspection,
-  { visit, set, ...seen }: Seen,
+  { visit, operatorSet, ...seen }: Seen,
 ): Promise<LiveResult> {
   if (visit === undefined) return { rows: [] }
   if (typeof visit === 'string') return { rows: unverifiedRows(visit, wallets) }
-  const masterPublicKey = set.pinnedKey ?? set.epoch?.masterPublicKey
+  const masterPublicKey = operatorSet.pinnedKey ?? operatorSet.epoch?.masterPublicKey
   if (masterPublicKey === undefined)
     return { rows: unverifiedRows('The master public key is not known.', wallets) }
   if (seen.facts.current === undefined)

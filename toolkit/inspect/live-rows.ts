@@ -1,4 +1,9 @@
-/** The rows that follow from a running app's response: Live, Connection and Wallet. No I/O. @module */
+/**
+ * The rows that follow from a running app's response: Live, Connection and Wallet. No I/O.
+ * A release is "served" while operators give keys to its pods. A pod's configuration is its
+ * initdata, and a release "pins" the digests of those that it allows.
+ * @module
+ */
 
 import { isDeepStrictEqual } from 'node:util'
 import { base58 } from '@scure/base'
@@ -92,9 +97,9 @@ type LiveRow = Row & { running?: Assessed; mnemonic?: string }
 
 const UNHARDENED = 'The network file does not list this guest image with hardened_boot'
 
-const fail = (reason: string, details: Detail[] = []): Row =>
+const failedRow = (reason: string, details: Detail[] = []): Row =>
   required('Live', 'failed', reason, { details })
-const undecided = (reason: string, details: Detail[]): Row =>
+const unknownRow = (reason: string, details: Detail[]): Row =>
   required('Live', 'unknown', reason, { details })
 
 /** Whether fresh evidence shows a pod of this app, with the configuration of a served release. */
@@ -104,7 +109,7 @@ async function liveRow(
   matching: MatchingReleases,
 ): Promise<LiveRow> {
   if (signer.appId.toLowerCase() !== app)
-    return fail(`The server says that it is another app, ${signer.appId}.`)
+    return failedRow(`The server says that it is another app, ${signer.appId}.`)
 
   const attested = await verify(signer, visit.document.attestation).catch((error: unknown) => {
     if (!isEigenxError(error)) throw error
@@ -113,9 +118,9 @@ async function liveRow(
   if (isEigenxError(attested)) return refusedEvidenceRow(attested, signer)
 
   const isFresh = bytesToHex(attested.data) === bytesToHex(utf8ToBytes(nonceStatement(visit.nonce)))
-  if (!isFresh) return fail('The attestation is for another nonce, so it may be a replay.')
+  if (!isFresh) return failedRow('The attestation is for another nonce, so it may be a replay.')
   if (attested.vouchedBy === 'self')
-    return fail(
+    return failedRow(
       'The network file does not list this guest image as one that proves its configuration.',
     )
 
@@ -125,10 +130,11 @@ async function liveRow(
     return unservedInitdataRow(matching, facts.served, algorithm, details)
   if (!attested.enforcesInitdata) {
     const reason = 'The network file does not list this guest image as enforcing its configuration.'
-    return undecided(reason, details)
+    return unknownRow(reason, details)
   }
 
-  return runningReleaseRow(attested, matching, facts.served[0], details)
+  const [newestServed] = facts.served
+  return runningReleaseRow(attested, matching, newestServed, details)
 }
 
 function refusedEvidenceRow(
@@ -137,7 +143,7 @@ function refusedEvidenceRow(
 ): Row {
   if (code === 'COLLATERAL_UNAVAILABLE')
     return required('Live', 'unknown', `The evidence cannot be verified: ${shortMessage}.`)
-  return fail(
+  return failedRow(
     code === 'APP_ID_MISMATCH'
       ? `The attestation is not signed with this app’s key (generation ${signer.generation}) under this network’s master key.`
       : `The evidence is refused (${code}).`,
@@ -147,24 +153,24 @@ function refusedEvidenceRow(
 
 function unservedInitdataRow(
   matching: MatchingReleases,
-  served: readonly Assessed[],
+  everyServed: readonly Assessed[],
   algorithm: string,
   details: Detail[],
 ): Row {
   const unserved = matching.all.at(-1)
   if (unserved !== undefined)
-    return fail(`The pod runs release ${unserved.id}, which operators do not serve now.`)
+    return failedRow(`The pod runs release ${unserved.id}, which operators do not serve now.`)
 
   // Pins are SHA-384 digests. Any other digest can be compared only with a known document.
   // A release without pins rules out no configuration.
-  const mayMatch = served.some(
+  const mayMatch = everyServed.some(
     ({ pins, workloads }) =>
       pins.length === 0 || (algorithm !== 'sha384' && workloads.length < pins.length),
   )
-  if (!mayMatch) return fail('The pod runs a configuration that no served release pins.')
+  if (!mayMatch) return failedRow('The pod runs a configuration that no served release pins.')
 
   const reason = 'The evidence is genuine, but the release has no configuration to compare it with.'
-  return undecided(reason, details)
+  return unknownRow(reason, details)
 }
 
 /** Finds the served release whose values and secrets the pod has, and checks how the pod booted. */
@@ -177,7 +183,7 @@ function runningReleaseRow(
   const { environment } = attested
   if (environment === undefined) {
     const reason = 'The attestation does not say which values and secrets the pod has.'
-    return undecided(reason, evidenceDetails)
+    return unknownRow(reason, evidenceDetails)
   }
   const { sha256, mnemonic } = environment
   const details: Detail[] = [...evidenceDetails, ['environment', sha256], ['mnemonic', mnemonic]]
@@ -189,16 +195,16 @@ function runningReleaseRow(
     withSameEnvironment.some((release) => isDeepStrictEqual(valuesOf(release), valuesOf(served))),
   )
   if (running === undefined)
-    return fail(
+    return failedRow(
       withSameEnvironment[0] === undefined
         ? 'The pod has values or secrets that are not those of any release.'
         : `The pod still has the values and secrets of release ${withSameEnvironment[0].id}, which operators do not serve now.`,
       details,
     )
 
-  if (attested.boot === 'refused') return fail(`${UNHARDENED}, which the network requires.`)
+  if (attested.boot === 'refused') return failedRow(`${UNHARDENED}, which the network requires.`)
   if (attested.boot !== 'hardened' && refusesUnhardenedBoot(running.release?.publicEnv ?? {}))
-    return fail(`${UNHARDENED}, which release ${running.id} requires.`)
+    return failedRow(`${UNHARDENED}, which release ${running.id} requires.`)
 
   const warnings = listHostWarnings(attested)
   if (running !== newestServed)

@@ -1,4 +1,9 @@
-/** Reads what an inspection needs of the operator set and of the app. @module */
+/**
+ * Reads what an inspection needs of the operator set and of the app.
+ * Operators are those that the registry lists. Members are those with a share in the active epoch.
+ * A release may keep an earlier one, which operators then also serve during the rollout.
+ * @module
+ */
 
 import { describeDifferences } from '../../kms/config/policy-diff.ts'
 import { publishPolicy } from '../../kms/config/published-policy.ts'
@@ -45,13 +50,14 @@ type Operator = OperatorSet['operators'][number]
 export async function readSet(chain: NetworkChain, nowSeconds: number): Promise<SetFacts> {
   const { reader, config, network } = chain
   const operatorSet = await readOperatorSet(reader, config.contracts)
-  const [{ output: activeEpoch, failure }, features, policies, registrar] = await Promise.all([
+  const [{ output: certifiedEpoch, failure }, features, policies, registrar] = await Promise.all([
     readActive(chain, domainOf(config), operatorSet),
     Promise.all(operatorSet.operators.map(askForFeatures)),
     Promise.all(operatorSet.operators.map(askForPolicy)),
     readRegistrar(chain, operatorSet),
   ])
-  const members = describeMembers(operatorSet, activeEpoch, features)
+  const epoch = certifiedEpoch?.output
+  const members = describeMembers(operatorSet, certifiedEpoch, features)
 
   const networkPolicy = publishPolicy(config)
   // `policies` is in the order of the registry, which may list other operators than the epoch does.
@@ -63,11 +69,11 @@ export async function readSet(chain: NetworkChain, nowSeconds: number): Promise<
 
   const servesAppSignByMember = members.map((member) => member.servesAppSign)
   const findUnlistedGuests =
-    activeEpoch &&
+    epoch &&
     createGuestCheck(
       networkPolicy,
       memberPolicies,
-      activeEpoch.output.threshold,
+      epoch.threshold,
       nowSeconds,
       servesAppSignByMember,
     )
@@ -77,10 +83,10 @@ export async function readSet(chain: NetworkChain, nowSeconds: number): Promise<
     differences,
     methods: [networkPolicy, ...memberPolicies].flatMap((policy) => policy?.methods ?? []),
     findUnlistedGuests,
-    epoch: activeEpoch && {
-      number: activeEpoch.output.epoch,
-      threshold: activeEpoch.output.threshold,
-      masterPublicKey: bytesToHex(activeEpoch.output.mpk),
+    epoch: epoch && {
+      number: epoch.epoch,
+      threshold: epoch.threshold,
+      masterPublicKey: bytesToHex(epoch.mpk),
     },
     failure,
     pinnedKey: network.masterPublicKey ?? config.epoch.masterPublicKey,
@@ -117,11 +123,12 @@ function readRegistrar({ reader, config }: NetworkChain, { block }: OperatorSet)
  */
 function describeMembers(
   operatorSet: OperatorSet,
-  activeEpoch: Winner | undefined,
+  certifiedEpoch: Winner | undefined,
   features: readonly (readonly string[] | undefined)[],
 ) {
-  const established = activeEpoch && establishedMembers(activeEpoch, operatorSet.block.timestamp)
-  return (activeEpoch?.output.members ?? operatorSet.operators).map(({ address }) => {
+  const established =
+    certifiedEpoch && establishedMembers(certifiedEpoch, operatorSet.block.timestamp)
+  return (certifiedEpoch?.output.members ?? operatorSet.operators).map(({ address }) => {
     const index = indexIn(operatorSet, address)
     const announced = features[index] ?? []
     const servesAppSign = announced.includes(APP_SIGN_FEATURE)
@@ -142,20 +149,26 @@ export async function readApp(
   trust: Trust,
 ): Promise<AppFacts & { block: number }> {
   const { reader, appController, app } = place
-  const { releases: state, served } = await readView(place)
-  const { latest, current, pending } = state
+  const { releases: state, served: serving } = await readView(place)
+  const { latest: latestBlock, current, pending } = state
 
-  const context = { reader, contracts: { appController }, app, block: latest, latest }
-  const isServed = 'release' in served
+  const context = {
+    reader,
+    contracts: { appController },
+    app,
+    block: latestBlock,
+    latest: latestBlock,
+  }
+  const isServed = 'release' in serving
   // Only EigenCompute's AppController has admins. The status NONE means that there is no such app.
   const hasAdmins = !isOwnRegistry(appController) && state.status !== 'NONE'
-  const [history, previous, keptByPending, admins] = await Promise.all([
+  const [history, keptByCurrent, keptByPending, admins] = await Promise.all([
     readAppHistory(context),
-    isServed ? served.previous?.().catch(refusalAsNothing()) : undefined,
+    isServed ? serving.previous?.().catch(refusalAsNothing()) : undefined,
     pending && readKeptRelease(context, pending),
-    hasAdmins ? readUpgraders(place, latest) : undefined,
+    hasAdmins ? readUpgraders(place, latestBlock) : undefined,
   ])
-  const servedReleases = isServed ? [served.release, previous] : []
+  const servedReleases = isServed ? [serving.release, keptByCurrent] : []
 
   // Releases that the contract state names exist, even if the event scan missed them.
   const namedByState = [current, pending, ...servedReleases, keptByPending?.release]
@@ -167,7 +180,7 @@ export async function readApp(
     releases.find((assessed) => isEntryOf(assessed, release))
 
   return {
-    block: Number(latest.number),
+    block: Number(latestBlock.number),
     owner: state.creator,
     admins,
     status: state.status,

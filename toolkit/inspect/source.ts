@@ -3,6 +3,7 @@ import * as z from 'zod'
 import { parseImageReference, repositoryOf } from '../../policy/image.ts'
 import { tryJson } from '../../sdk/bytes.ts'
 import { RESERVED_HOST } from '../assessment/overrides.ts'
+import { failed, passed, unknown, type Verdict } from '../assessment/verdict.ts'
 import { shortenDigest } from '../oci/placeholder.ts'
 import { type Attached, createProvenanceReader, SLSA_PROVENANCE } from '../oci/referrers.ts'
 import { count, type Detail, type ImageSource, type Row, row } from './report.ts'
@@ -37,15 +38,25 @@ export type SourceOptions = {
 /** Provenance whose signature is verified when an image first needs it. */
 type Statement = { subjects: ReadonlySet<string>; verify: () => Promise<Build | Refusal> }
 type Found = Omit<Attached, 'bundles'> & { statements: readonly Statement[] }
+/** Why an image has no verified source. */
 type Problem = {
   image: string
   /** The provenance is invalid (`failed`), cannot be verified, or is absent (`missing`). */
   kind: Refusal['kind'] | 'missing'
   reason: string
 }
+/** What a problem means for the row. */
+type Impact =
+  /** The row passes, if the user accepts the image. */
+  | 'acceptable'
+  /** The row is `unknown`, because provenance that was not read may remove the problem. */
+  | 'provisional'
+  | 'unknown'
+  | 'failed'
+type RatedProblem = Problem & { impact: Impact }
 type CheckedImages = {
   sources: ImageSource[]
-  refused: Problem[]
+  problems: Problem[]
   outages: Sources['outages']
   /** Images that may have provenance which their registry did not deliver. */
   unread: ReadonlySet<string>
@@ -77,51 +88,68 @@ export async function sourceRow(
   reviewable: ReadonlySet<string> = new Set(),
 ): Promise<Sources> {
   const isRepositoryRequired = options.repositories.length > 0
-  const listed = images.slice(0, MAX_IMAGES)
-  const checked = await checkImages(listed, options)
-  const { sources, refused, outages, unread } = checked
+  const checked = await checkImages(images.slice(0, MAX_IMAGES), options)
+  const problems = checked.problems.map((problem) => ({
+    ...problem,
+    impact: impactOf(problem, checked, reviewable, isRepositoryRequired),
+  }))
+  const { result, reason } = decideResult(problems, checked, images.length, isCompleteList)
 
-  const isReviewable = ({ kind, image }: Problem): boolean =>
-    kind === 'missing' && reviewable.has(image)
-  // An app without any image of the required repository is not that repository's app.
-  const isAcceptable = (problem: Problem): boolean =>
-    isReviewable(problem) && (!isRepositoryRequired || sources.length > 0)
-  const acceptable = refused.filter(isAcceptable)
-  const problems = refused.filter((problem) => !isAcceptable(problem))
-
-  // An invalid bundle beside an unread one gives only `unknown`. The row is then required, so that
-  // a registry cannot get the invalid bundle past the verdict by withholding the other.
+  // A registry could turn `failed` into `unknown` by withholding a second bundle of the image.
+  // It gains nothing, because a required row must pass.
   const hasInvalidBesideUnread = problems.some(
-    ({ kind, image }) => kind === 'failed' && unread.has(image),
+    ({ kind, image }) => kind === 'failed' && checked.unread.has(image),
   )
-  const details = sources.flatMap(describeSource)
-  const conclude = (result: Row['result'], reason: string): Sources => ({
+  return {
     row: row('Source', result, reason, {
-      details,
+      details: checked.sources.flatMap(describeSource),
       required: isRepositoryRequired || hasInvalidBesideUnread,
     }),
-    sources,
-    unattested: acceptable.map(({ image }) => image),
-    outages,
-  })
+    sources: checked.sources,
+    unattested: problems.filter(({ impact }) => impact === 'acceptable').map(({ image }) => image),
+    outages: checked.outages,
+  }
+}
 
-  // The image of the required repository may be one of those that were not read.
-  const mayBecomeAcceptable = (problem: Problem): boolean =>
-    unread.size > 0 && isReviewable(problem)
-  const isCertain = (problem: Problem): boolean =>
-    !unread.has(problem.image) && !mayBecomeAcceptable(problem)
+function impactOf(
+  { kind, image }: Problem,
+  { sources, unread }: CheckedImages,
+  reviewable: ReadonlySet<string>,
+  isRepositoryRequired: boolean,
+): Impact {
+  if (kind === 'missing' && reviewable.has(image)) {
+    if (!isRepositoryRequired || sources.length > 0) return 'acceptable'
+    // At least one image must be from the required repository. Only an unread one still can be.
+    return unread.size > 0 ? 'provisional' : 'failed'
+  }
+
+  if (unread.has(image)) return 'provisional'
+  if (kind === 'failed') return 'failed'
   // A format that this version cannot verify says nothing against the image, even with --repo.
-  const isFailure = ({ kind }: Problem): boolean =>
-    isRepositoryRequired ? kind !== 'unsupported' : kind === 'failed'
-  const failures = problems.filter(isCertain).filter(isFailure)
+  if (kind === 'unsupported') return 'unknown'
+  return isRepositoryRequired ? 'failed' : 'unknown'
+}
 
-  if (failures.length > 0) return conclude('failed', describe(failures))
-  if (problems.length > 0) return conclude('unknown', describeDoubts(problems, isCertain, checked))
-  if (listed.length < images.length)
-    return conclude('unknown', `Only ${MAX_IMAGES} of ${images.length} images were checked.`)
-  if (!isCompleteList || listed.length === 0)
-    return conclude('unknown', 'Not every image of the release is known.')
-  return conclude('passed', `${describeBuilt(sources)} ${describeMissing(acceptable)}`.trim())
+function decideResult(
+  problems: readonly RatedProblem[],
+  checked: CheckedImages,
+  imageCount: number,
+  isCompleteList: boolean,
+): Verdict {
+  const failing = problems.filter(({ impact }) => impact === 'failed')
+  if (failing.length > 0) return failed(describe(failing))
+  const undecided = problems.filter(
+    ({ impact }) => impact === 'unknown' || impact === 'provisional',
+  )
+  if (undecided.length > 0) return unknown(describeUndecided(undecided, checked))
+
+  if (imageCount > MAX_IMAGES)
+    return unknown(`Only ${MAX_IMAGES} of ${imageCount} images were checked.`)
+  if (!isCompleteList || imageCount === 0)
+    return unknown('Not every image of the release is known.')
+
+  // Only acceptable problems are left.
+  return passed(`${describeBuilt(checked.sources)} ${describeMissing(problems)}`.trim())
 }
 
 async function checkImages(
@@ -133,7 +161,7 @@ async function checkImages(
   const outages = new Map<string, string>()
   const unread = new Set<string>()
 
-  const checked = await mapConcurrently(images, async (image) => {
+  const outcomes = await mapConcurrently(images, async (image) => {
     const found = await find(image)
     // Also beside a valid bundle: the unread one may name another repository or commit.
     if (found.outage !== undefined) outages.set(image, found.outage)
@@ -141,23 +169,24 @@ async function checkImages(
     return checkImage(image, found, digests, options.repositories)
   })
 
-  const sources = checked.flatMap((outcome) => ('kind' in outcome ? [] : outcome))
-  const refused = checked.flatMap((outcome) => ('kind' in outcome ? outcome : []))
-  return { sources, refused, outages, unread }
+  const sources = outcomes.flatMap((outcome) => ('kind' in outcome ? [] : outcome))
+  const problems = outcomes.flatMap((outcome) => ('kind' in outcome ? outcome : []))
+  return { sources, problems, outages, unread }
 }
 
 const describeSource = (source: ImageSource): Detail[] =>
   Object.entries(source).filter(([, value]) => value !== '')
 
 /** Names the outages once, and then each problem that they do not explain. */
-function describeDoubts(
-  problems: readonly Problem[],
-  isCertain: (problem: Problem) => boolean,
+function describeUndecided(
+  problems: readonly RatedProblem[],
   { outages, unread }: CheckedImages,
 ): string {
-  const hasOwnReason = ({ kind, image }: Problem): boolean =>
-    kind !== 'missing' || (unread.has(image) && !outages.has(image))
-  const named = problems.filter((problem) => hasOwnReason(problem) || isCertain(problem))
+  const named = problems.filter(({ impact, kind, image }) => {
+    if (impact !== 'provisional' || kind !== 'missing') return true
+    // The provenance may only seem to be missing. Say why it was not read, unless an outage does.
+    return unread.has(image) && !outages.has(image)
+  })
   const unavailable = outages.size > 0 ? describeOutages([...outages.values()]) : ''
   return `${unavailable} ${describe(named)}`.trim()
 }

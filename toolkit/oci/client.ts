@@ -66,9 +66,16 @@ type Endpoint = Pick<Registry, 'refusal'> & {
   repository: string
   /** How the message of a network error names the registry. */
   peer: string
+  isAnonymous: boolean
+  observed: Observed
+}
+/** What has happened in the requests so far. Each request updates it. */
+type Observed = {
+  hasResponded: boolean
+  hasUsedLogin: boolean
+  hasDenied: boolean
   /** Why configured logins could not be used. */
   loginFaults: Set<string>
-  access: { isAnonymous: boolean; hasUsedLogin: boolean; isDenied: boolean }
 }
 type Transfer = Pick<HttpRequest, 'timeoutMs' | 'maxBytes' | 'consume'>
 /** Gets the body of a resource of the repository. */
@@ -88,36 +95,39 @@ export function openRegistry(
       hint: cause?.hint === CA_HINT ? CA_HINT : LOGIN_HINT,
       cause,
     })
-  // Requests update these two: `authorize` records the login, and `bodyOrThrow` a denial.
-  const loginFaults = new Set<string>()
-  const access = { isAnonymous, hasUsedLogin: false, isDenied: false }
-  const endpoint = { access, host, repository, refusal, loginFaults, peer: `the registry ${host}` }
-  const { get, hasResponded } = openSession(endpoint)
+  const observed: Observed = {
+    hasResponded: false,
+    hasUsedLogin: false,
+    hasDenied: false,
+    loginFaults: new Set(),
+  }
+  const peer = `the registry ${host}`
+  const endpoint = { host, repository, peer, refusal, isAnonymous, observed }
+  const get = createAuthorizedGet(endpoint)
 
   return {
     name,
     refusal,
-    hasResponded,
-    hasUsedLogin: () => access.hasUsedLogin,
-    hasDenied: () => access.isDenied,
+    hasResponded: () => observed.hasResponded,
+    hasUsedLogin: () => observed.hasUsedLogin,
+    hasDenied: () => observed.hasDenied,
     json: (resource) => readJson(endpoint, get, resource),
     save: (digest, file) => saveBlob(endpoint, get, digest, file),
   }
 }
 
 /** Logs in when the registry asks for it, and keeps the authorization for later requests. */
-function openSession(endpoint: Endpoint): { get: Get; hasResponded: () => boolean } {
+function createAuthorizedGet(endpoint: Endpoint): Get {
   const { host, repository, refusal } = endpoint
   // As with Docker, a registry on this machine needs no TLS.
   const scheme = /^(?:localhost|127\.[0-9.]+)(?::|$)/.test(host) ? 'http' : 'https'
   let authorization: string | undefined
-  let hasResponded = false
 
-  const get: Get = async (resource, transfer) => {
+  return async (resource, transfer) => {
     const url = `${scheme}://${host}/v2/${repository}/${resource}`
     if (!URL.canParse(url)) throw refusal('its address is invalid')
     let response = await getFollowingRedirects(endpoint, new URL(url), authorization, transfer)
-    hasResponded = true
+    endpoint.observed.hasResponded = true
 
     // A token can expire between layers. Only a challenge from the registry's origin gets the
     // login.
@@ -128,7 +138,6 @@ function openSession(endpoint: Endpoint): { get: Get; hasResponded: () => boolea
     }
     return bodyOrThrow(endpoint, response)
   }
-  return { get, hasResponded: () => hasResponded }
 }
 
 async function readJson(
@@ -202,14 +211,11 @@ async function getFollowingRedirects(
   throw refusal(`it redirects more than ${MAX_REDIRECTS} times`)
 }
 
-function bodyOrThrow(
-  { refusal, loginFaults, access }: Endpoint,
-  { status, body }: HttpResponse,
-): Uint8Array {
+function bodyOrThrow({ refusal, observed }: Endpoint, { status, body }: HttpResponse): Uint8Array {
   if (status === 200) return body
   const cause = `${CAUSES[status] ?? 'the request failed'} (HTTP ${status})`
-  access.isDenied = DENIALS.includes(status)
-  throw refusal([cause, ...(access.isDenied ? loginFaults : [])].join('; '))
+  observed.hasDenied = DENIALS.includes(status)
+  throw refusal([cause, ...(observed.hasDenied ? observed.loginFaults : [])].join('; '))
 }
 
 /** The HTTP status with which a registry, its token server or its storage refused a request. */
@@ -242,10 +248,10 @@ export function faultOf(error: unknown): string {
 
 /** @param challenge - `Bearer realm="…",service="…",scope="…"`, or `Basic …`. */
 async function authorize(endpoint: Endpoint, challenge: string): Promise<string | undefined> {
-  const account = endpoint.access.isAnonymous
+  const account = endpoint.isAnonymous
     ? undefined
-    : await findAccount(endpoint, (cause) => endpoint.loginFaults.add(cause))
-  endpoint.access.hasUsedLogin ||= account !== undefined
+    : await findAccount(endpoint, (cause) => endpoint.observed.loginFaults.add(cause))
+  endpoint.observed.hasUsedLogin ||= account !== undefined
   const basic =
     account && `Basic ${Buffer.from(`${account.user}:${account.secret}`).toString('base64')}`
 

@@ -148,7 +148,10 @@ export async function createAmd(
   }
 }
 
-/** The root (ARK) certifies the ASK, which issues VCEKs, and the ASVK, which issues VLEKs. */
+/**
+ * The root (ARK) certifies the ASK, which issues VCEKs, and the ASVK, which issues VLEKs.
+ * @param authority - One key pair, which stands for all three.
+ */
 async function issueCertificates(authority: CryptoKeyPair, chip: Chip, now: number) {
   const { processor, kind } = chip
   const certify = (

@@ -73,25 +73,27 @@ export async function createGoogle(now: number, modulusLength = 2048): Promise<G
     makeKeys('P-256'),
   ])
 
-  // Without changes, this makes the self-signed root.
-  const certify: Certify = (changes) =>
-    makeCertificate({
-      serialNumber: '01',
-      subject: ROOT,
-      issuer: ROOT,
-      notBefore: now - DAY_SECONDS,
-      notAfter: now + 30 * YEAR_SECONDS,
-      publicKey: rootKeys.publicKey,
-      signingKey: rootKeys.privateKey,
-      signingAlgorithm: RSA,
-      extensions: asAuthority(),
-      ...changes,
-    })
+  const common = {
+    serialNumber: '01',
+    notBefore: now - DAY_SECONDS,
+    notAfter: now + 30 * YEAR_SECONDS,
+    signingAlgorithm: RSA,
+  }
+  const authorityFields = (subject: string, { publicKey }: CryptoKeyPair) => ({
+    ...common,
+    subject,
+    issuer: ROOT,
+    publicKey,
+    signingKey: rootKeys.privateKey,
+    extensions: asAuthority(),
+  })
 
+  // Tests pass `changes` to get a faulty certificate.
   const certifyIntermediate: Certify = (changes) =>
-    certify({ subject: INTERMEDIATE, publicKey: intermediateKeys.publicKey, ...changes })
+    makeCertificate({ ...authorityFields(INTERMEDIATE, intermediateKeys), ...changes })
   const certifyKey: Certify = (changes) =>
-    certify({
+    makeCertificate({
+      ...common,
       subject: `CN=${SIMULATED_GCE.instanceId}`,
       issuer: INTERMEDIATE,
       publicKey: attestationKeys.publicKey,
@@ -101,7 +103,7 @@ export async function createGoogle(now: number, modulusLength = 2048): Promise<G
     })
 
   const [rootCertificate, intermediate, certificate] = await Promise.all([
-    certify(),
+    makeCertificate(authorityFields(ROOT, rootKeys)),
     certifyIntermediate(),
     certifyKey(),
   ])

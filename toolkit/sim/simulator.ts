@@ -40,24 +40,26 @@ type ReleaseOwnApp = (input: PublishInput) => ReturnType<typeof releasePod>
 export async function createSimulator(
   devnet: Devnet,
   place: PodPlace & { readFolder: ReadFolder },
-  release: ReleaseOwnApp,
+  releaseOwnApp: ReleaseOwnApp,
   signal: AbortSignal,
 ) {
   const runner = createPodRunner(devnet, place, signal)
 
-  // The first `read-data` starts the reader. From then on, operators also serve a tenant's key.
+  // `read-data` shows delegation: a reader decrypts data under a second shared key, a tenant's.
+  // Operators serve that key only once the first `read-data` has started the reader.
   let reader: Reader | undefined
   const commands: SimCommands = {
-    upgrade: () => upgradeOwnApp(devnet, runner, release, signal),
+    upgrade: () => upgradeOwnApp(devnet, runner, releaseOwnApp, signal),
     apply: (path) => applyFolder(devnet, runner, path, place.readFolder),
     'restart-pod': () => runner.boot(),
     'kill-operator': (argument) => killOperator(devnet, argument),
-    'start-operator': (argument) => restartOperator(devnet, argument, reader !== undefined),
+    'start-operator': (argument) =>
+      restartOperator(devnet, argument, { hasTenant: reader !== undefined }),
     fund: (argument) => fund(devnet, runner, argument),
     'read-data': async (argument) => {
-      const byzantine = argument === '' ? undefined : chooseOperator(devnet, argument, 'running')
+      const liar = argument === '' ? undefined : chooseOperator(devnet, argument, 'running')
       reader ??= await openReader(devnet, place.socketPath, signal)
-      return readData(devnet, reader, byzantine)
+      return readData(devnet, reader, liar)
     },
   }
 
@@ -88,7 +90,7 @@ const setBlockTime = ({ chain }: Devnet, time: keyof typeof BLOCK_TIMES) =>
 async function upgradeOwnApp(
   devnet: Devnet,
   runner: PodRunner,
-  release: ReleaseOwnApp,
+  releaseOwnApp: ReleaseOwnApp,
   signal: AbortSignal,
 ): Promise<string[]> {
   const before = runner.app()
@@ -101,7 +103,9 @@ async function upgradeOwnApp(
     agentUrl: devnet.machine.agent.url,
     signal,
   }
-  const { flags, ...published } = await release(input).finally(() => setBlockTime(devnet, 'idle'))
+  const { flags, ...published } = await releaseOwnApp(input).finally(() =>
+    setBlockTime(devnet, 'idle'),
+  )
   runner.setApp(published)
   await devnet.save()
 
@@ -180,7 +184,7 @@ async function killOperator(devnet: Devnet, argument: string): Promise<string[]>
 async function restartOperator(
   devnet: Devnet,
   argument: string,
-  hasTenant: boolean,
+  { hasTenant }: { hasTenant: boolean },
 ): Promise<string[]> {
   const operator = chooseOperator(devnet, argument, 'stopped')
   await operator.restart(hasTenant)
@@ -236,9 +240,9 @@ async function openReader(
   return opened
 }
 
-async function readData(devnet: Devnet, reader: Reader, byzantine?: Operator): Promise<string[]> {
+async function readData(devnet: Devnet, reader: Reader, liar?: Operator): Promise<string[]> {
   const { platform, managerUrl } = reader
-  const { isRight, liars } = await reader.read(byzantine)
+  const { isRight, liars } = await reader.read(liar)
   return [
     `Contract ${platform.contract}, manager ${managerUrl}.`,
     isRight
