@@ -1,6 +1,7 @@
 /**
  * Finds the records in JSON of any size, without holding the document. A record is a value at the top,
- * or an item of an array. Pure.
+ * or an item of an array. Its origin is what the log service says about it, such as the pod and the
+ * time. Pure.
  * @module
  */
 import { LINE_MARKER } from '../../helper/logs/line.ts'
@@ -51,7 +52,9 @@ export function createJsonScanner(emit: (record: JsonRecord) => void): JsonScann
     emit({ origin, texts: frame.texts.splice(0) })
   }
 
-  function open(bracket: '{' | '[', name: string): void {
+  /** @returns `false` if the document is nested too deeply. */
+  function open(bracket: '{' | '[', name: string): boolean {
+    if (frames.length === MAX_DEPTH) return false
     if (name === 'columns') columns = []
     frames.push({
       isArray: bracket === '[',
@@ -62,6 +65,7 @@ export function createJsonScanner(emit: (record: JsonRecord) => void): JsonScann
       origin: {},
       texts: [],
     })
+    return true
   }
 
   function close(): void {
@@ -113,36 +117,32 @@ export function createJsonScanner(emit: (record: JsonRecord) => void): JsonScann
    */
   function take(token: string): boolean {
     const frame = frames.at(-1)
-    if (token === '}' || token === ']') {
-      const closer = frame?.isArray ? ']' : '}'
-      if (frame === undefined || token !== closer) return false
+    // Only an object or an array may stand at the top.
+    if (frame === undefined) return isOpener(token) && open(token, '')
+
+    const closer = frame.isArray ? ']' : '}'
+    if (token === closer) {
       close()
       return true
     }
 
-    const text = token.startsWith('"') ? tryJson(token) : undefined
-    const expectsKey = frame !== undefined && !frame.isArray && frame.key === undefined
+    const expectsKey = !frame.isArray && frame.key === undefined
     if (expectsKey) {
-      if (typeof text !== 'string') return false
-      frame.key = text
-      return true
+      frame.key = readString(token)
+      return frame.key !== undefined
     }
 
-    // Anything else must be a value. Only an object or an array may stand at the top.
-    if (token === '{' || token === '[') {
-      if (frames.length === MAX_DEPTH) return false
-      open(token, frame?.key ?? '')
+    if (isOpener(token)) {
+      if (!open(token, frame.key ?? '')) return false
     } else {
-      const value = typeof text === 'string' ? text : readLiteral(token)
-      if (frame === undefined || value === undefined) return false
+      const value = readString(token) ?? readLiteral(token)
+      if (value === undefined) return false
       addValue(frame, value)
     }
 
     // The value has used up its key.
-    if (frame) {
-      frame.key = undefined
-      frame.items++
-    }
+    frame.key = undefined
+    frame.items++
     return true
   }
 
@@ -170,6 +170,13 @@ export function createJsonScanner(emit: (record: JsonRecord) => void): JsonScann
     isOpen: () => frames.length > 0 || carried !== '',
     end,
   }
+}
+
+const isOpener = (token: string): token is '{' | '[' => token === '{' || token === '['
+
+function readString(token: string): string | undefined {
+  const text = token.startsWith('"') ? tryJson(token) : undefined
+  return typeof text === 'string' ? text : undefined
 }
 
 /** A number, a boolean or a null as text. */

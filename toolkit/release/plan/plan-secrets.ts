@@ -1,6 +1,7 @@
 /**
  * What a release changes in the app's secrets, and whether the user intended it. `secrets set` and
- * `secrets rm` are consent, unless the chain has a later change of that secret. Pure.
+ * `secrets rm` are consent, unless the chain has a later change of that secret. Without consent, a
+ * change needs a flag on the command line. `head` is the app's latest release on chain. Pure.
  * @module
  */
 
@@ -21,12 +22,19 @@ export const DERIVED_WALLET = 'derived mnemonic'
 
 type SecretChange = Change & { name: string }
 
-/** For one secret: how the folder's version relates to the one on chain. */
-type Relation = {
-  /** The folder's version was made from the chain's. */
-  follows: boolean
-  /** It follows, or it was written later. */
-  isIntended: boolean
+/**
+ * For one secret: the folder's version was made from the chain's (`successor`), was written after it
+ * without having seen it (`later`), or neither (`stale`).
+ */
+type Relation = 'successor' | 'later' | 'stale'
+
+/** The summaries of the chain's vault (`old`) and of the folder's (`next`). */
+type Vaults = {
+  old: SecretsSummary
+  next: SecretsSummary
+  secrets: StoredSecrets
+  /** Both began without an index, which has the history. So only the user knows their order. */
+  isUnordered: boolean
 }
 
 /** The record of the folder's secrets for the release that replaces `head`. */
@@ -103,7 +111,6 @@ function compareByIndex(
   const old = summaryOf(head, index?.base)
   const next = summaryOf(content)
 
-  // Vaults without an index record no history, so between two of them only the user knows the order.
   const folderPredatesIndex = jwe !== undefined && (index === undefined || index.base !== undefined)
   const isChainUndated = (old?.updatedAt ?? 0) <= 0
   const isUnordered = folderPredatesIndex && isChainUndated
@@ -117,52 +124,70 @@ function compareByIndex(
     return [incomparable(needsFlag)]
   }
 
-  const isDescendant = index?.history.includes(old.revision) === true
-  const relate = (name: string): Relation =>
-    isDescendant ? { follows: true, isIntended: true } : relateByVersion(name, old, next, secrets)
-
-  const remaining = new Set(Object.keys(next.entries).map(nameOfEntry))
+  const vaults = { old, next, secrets, isUnordered }
+  const remainingNames = new Set(Object.keys(next.entries).map(nameOfEntry))
   const entries = compareEntries(old, next).map((change) => {
-    const { name, action } = change
-    if (action !== 'remove') return change
-    const { follows, isIntended } = relate(name)
-    // The name remains under another entry, as when a secret becomes app-only.
-    if (remaining.has(name)) return follows ? change : withRemovalFlag(change)
-
-    // `secrets rm` has always left the reference behind.
-    const wasRemoved =
-      isIntended || (isUnordered && Object.hasOwn(secrets.listing?.references ?? {}, name))
-    return wasRemoved ? change : withRemovalFlag(change)
+    const isLoss =
+      change.action === 'remove' && !isRemovalIntended(change.name, remainingNames, vaults)
+    return isLoss ? withRemovalFlag(change) : change
   })
-  const unversioned = isDescendant ? [] : describeUnversioned(old, next)
-
-  // To replace an imported mnemonic, a later time is not enough: the folder must have seen that mnemonic.
-  const isNewWalletIntended =
-    (old.mnemonic === undefined ? relate(MNEMONIC).isIntended : relate(MNEMONIC).follows) &&
-    isUnpublishedChoice(head, next, secrets)
-  const isFirstImport = isUnordered && index === undefined && old.mnemonic === undefined
+  const unversioned = descendsFromChain(vaults) ? [] : describeUnversioned(old, next)
+  const hasWalletConsent = isWalletIntended(head, vaults)
   const wallets = compareWallets(old, next).map((change) =>
-    isNewWalletIntended || isFirstImport ? withoutFlag(change) : change,
+    hasWalletConsent ? withoutFlag(change) : change,
   )
+  const overwrites = isUnordered ? [] : describeOverwrites(entries, unversioned, vaults)
+  return [...entries, ...unversioned, ...wallets, ...overwrites]
+}
 
-  const changes = [...entries, ...unversioned, ...wallets]
-  if (isUnordered) return changes
+const descendsFromChain = ({ old, secrets }: Vaults): boolean =>
+  secrets.index?.history.includes(old.revision) === true
 
-  // A value that is not newer than the chain's would revert the secret.
+function isRemovalIntended(
+  name: string,
+  remainingNames: ReadonlySet<string>,
+  vaults: Vaults,
+): boolean {
+  const { secrets, isUnordered } = vaults
+  const relation = relationOf(name, vaults)
+  // The name remains under another entry, as when a secret becomes app-only.
+  if (remainingNames.has(name)) return relation === 'successor'
+  if (relation !== 'stale') return true
+
+  // `secrets rm` has always left the reference behind.
+  return isUnordered && Object.hasOwn(secrets.listing?.references ?? {}, name)
+}
+
+function isWalletIntended(head: ReleaseContent, vaults: Vaults): boolean {
+  const { old, next, secrets, isUnordered } = vaults
+  const relation = relationOf(MNEMONIC, vaults)
+  // To replace an imported mnemonic, a later time is not enough: the folder must have seen that mnemonic.
+  if (old.mnemonic !== undefined)
+    return relation === 'successor' && isUnpublishedChoice(head, next, secrets)
+  if (relation !== 'stale' && isUnpublishedChoice(head, next, secrets)) return true
+
+  // A vault without an index cannot record a choice, so its first import counts as one.
+  return isUnordered && secrets.index === undefined
+}
+
+/** The changes on chain that publishing the folder would undo. */
+function describeOverwrites(
+  entries: readonly SecretChange[],
+  unversioned: readonly SecretChange[],
+  vaults: Vaults,
+): Change[] {
   const written = entries.filter(({ action }) => action !== 'remove').map(({ name }) => name)
   const reverted = new Set([
-    ...written.filter((name) => !relate(name).isIntended),
+    ...written.filter((name) => relationOf(name, vaults) === 'stale'),
     ...unversioned.map(({ name }) => name),
   ])
-  // A folder that has not seen a secret's last change has no record of the value that it replaced.
+  if (vaults.secrets.isUnverified === true) return describeReverted(reverted)
+
+  const onChain = versionsByName(vaults.old)
   const unseen = written.filter(
-    (name) => versionsByName(old).has(name) && !relate(name).follows && !reverted.has(name),
+    (name) => onChain.has(name) && relationOf(name, vaults) === 'later' && !reverted.has(name),
   )
-  return [
-    ...changes,
-    ...describeReverted(reverted),
-    ...(secrets.isUnverified === true ? [] : describeUnseen(new Set(unseen))),
-  ]
+  return [...describeReverted(reverted), ...describeUnseen(new Set(unseen))]
 }
 
 const describeReverted = (names: ReadonlySet<string>): Change[] =>
@@ -181,23 +206,24 @@ export const incomparable = (needsFlag: boolean): Change => ({
   ...(needsFlag && needs('unknown-secrets')),
 })
 
-function relateByVersion(
-  name: string,
-  old: SecretsSummary,
-  next: SecretsSummary,
-  { index }: StoredSecrets,
-): Relation {
+function relationOf(name: string, vaults: Vaults): Relation {
+  if (descendsFromChain(vaults)) return 'successor'
+
+  const { old, next } = vaults
+  const { index } = vaults.secrets
   const chainVersion = versionsByName(old).get(name)
   const folderVersion = versionsByName(next).get(name)
-  if (index === undefined || folderVersion === undefined)
-    return { follows: false, isIntended: false }
+  if (index === undefined || folderVersion === undefined) return 'stale'
 
   // Every vault without an index uses FIRST_VERSION, so that version counts only with a common base.
   const isComparable = chainVersion !== FIRST_VERSION || haveSameBase(old, next)
-  const follows = isComparable && earlierVersions(index.lineage, name).includes(chainVersion ?? '')
+  if (isComparable && earlierVersions(index.lineage, name).includes(chainVersion ?? ''))
+    return 'successor'
+
   // Without a record, the chain's vault may have dropped the secret at any time before `since`.
   const chainTime = (chainVersion === undefined ? old.since : timeOf(chainVersion)) ?? old.updatedAt
-  return { follows, isIntended: follows || (timeOf(folderVersion) ?? index.createdAt) > chainTime }
+  const folderTime = timeOf(folderVersion) ?? index.createdAt
+  return folderTime > chainTime ? 'later' : 'stale'
 }
 
 /**
