@@ -59,16 +59,16 @@ export function parseDotenv(text: string, options: DotenvOptions): Map<string, s
     checkName(statement, { lines, index }, options)
 
     const { value, afterQuote } = readValue(statement, { lines, index }, values, options)
+    charactersLeft -= value?.length ?? 0
+    if (charactersLeft < 0)
+      fail(index, `The values grow beyond ${MAX_TOTAL_CHARACTERS} characters.`)
+    if (value !== undefined) values.set(statement.name, value)
+
     if (afterQuote !== undefined) {
       // What follows the closing quote is the next statement, so the loop visits that line again.
       lines[afterQuote.lineIndex] = afterQuote.text
       index = afterQuote.lineIndex - 1
     }
-
-    charactersLeft -= value?.length ?? 0
-    if (charactersLeft < 0)
-      fail(index, `The values grow beyond ${MAX_TOTAL_CHARACTERS} characters.`)
-    if (value !== undefined) values.set(statement.name, value)
   }
   return values
 }
