@@ -261,7 +261,7 @@ function assertVersions(world: World, sim: SimNode, fail: Fail): void {
   if (outputs.some(({ hash }) => world.witness.forged.has(hash))) return
   const now = Math.floor(clockOf(world, sim) / 1000)
   const trueTime = Math.floor(world.clock / 1000)
-  const seesAll = !sim.rpc.down && sim.rpc.behind === 0
+  const seesAll = !sim.rpc.down && sim.rpc.behind === 0 && !sim.isPollLate
   const newest = world.witness.history.at(-1)
   if (seesAll && newest !== undefined && newest.output.vetoBy < world.chain.finalTime())
     if (outputs.at(-1)?.hash !== newest.hash) fail(`I8: ${addressOf(sim)} misses what is settled`)

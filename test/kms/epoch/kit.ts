@@ -130,6 +130,7 @@ export function createWorld(input: {
       hangs: false,
       isSlow: false,
       sliceMs: 0,
+      isPollLate: false,
       muted: false,
       skewMs: 0,
       frozenAt: undefined,
@@ -226,12 +227,13 @@ async function poll(world: World, sim: SimNode, node: EpochNode): Promise<unknow
   const polling =
     unfinishedPolls.get(node) ??
     (seen === sim.seen ? node.nudge() : node.tick().catch((error: unknown) => error))
-  unfinishedPolls.delete(node)
+  const beganEarlier = unfinishedPolls.delete(node)
   await settle()
 
   // A slow node's poll can wait for its core, and so for a later turn.
   const outcome = await (sim.sliceMs > 0 ? Promise.race([polling, 'unfinished']) : polling)
   sim.seen = outcome === undefined ? seen : ''
+  sim.isPollLate = beganEarlier || outcome === 'unfinished'
   if (outcome !== 'unfinished') return outcome
   unfinishedPolls.set(node, polling)
   return undefined
