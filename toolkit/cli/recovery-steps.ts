@@ -122,6 +122,7 @@ export async function adviseLostKey(io: Io, flags: Flags): Promise<string> {
     `Only if nobody has a key, seal every value again. ${wallet}`,
     [...setAside(await listRelease(io)), ...steps, `${formatDeploy(flags)} --allow-stale`],
     ...notes,
+    'Pull first, and seal only current values: --allow-stale also undoes a teammate’s later change, and can bring back a leaked secret.',
   )
 }
 

@@ -22,6 +22,7 @@ it('the steps after a lost key seal what the file lacks, and warn of an imported
   expect((await clone.run('secrets set A', 'b')).said).toContain('#if-every-key-is-lost')
   const advice = await adviseLostKey(readerOf(clone.files), { envFile: 'prod.env' })
   expect(advice).toMatch(/^Only if nobody has a key.*IMPORTED/)
+  expect(advice).toMatch(/Pull first.*leaked secret/)
   expect(stepsOf(advice)?.slice(2)).toEqual([
     'eigenx-tee secrets set BY_HAND --app-only',
     'eigenx-tee secrets set MNEMONIC',
