@@ -79,12 +79,12 @@ export async function openCluster(
 ): Promise<Target> {
   const readNamespace = async (): Promise<string> =>
     (await run(['config', 'view', '--minify', '-o', 'jsonpath={..namespace}'])).out.trim()
-  const namespace = await readNamespace()
+  const initialNamespace = await readNamespace()
   const timeoutSeconds = options.timeout ?? TIMEOUT_SECONDS
 
-  const openManifest = ({ prepared, release }: Preparation): ClusterManifest => {
+  const toClusterManifest = ({ prepared, release }: Preparation): ClusterManifest => {
     const manifest = parsePod(prepared.podYaml, release.workload)
-    const own = asRecord(manifest.workload.value.metadata).namespace || namespace
+    const own = asRecord(manifest.workload.value.metadata).namespace || initialNamespace
     const scope = own ? [`--namespace=${own}`] : []
     const named = context === IN_CLUSTER ? scope : [...scope, `--context=${context}`]
     const runInNamespace: Run = (args) => run([...args, ...scope])
@@ -92,9 +92,9 @@ export async function openCluster(
     return { manifest, runInNamespace, place, expected: expectManifest(manifest, named) }
   }
 
-  const check: Target['check'] = async (release) => {
-    const { podYaml } = release.prepared
-    const { manifest, runInNamespace, place, expected } = openManifest(release)
+  const check: Target['check'] = async (preparation) => {
+    const { podYaml } = preparation.prepared
+    const { manifest, runInNamespace, place, expected } = toClusterManifest(preparation)
     const live = await readLiveObjects(run, podYaml)
     if (isKubectlError(live)) return quoteError(live)
     const { isOk, err } = await applyManifest(
@@ -107,7 +107,7 @@ export async function openCluster(
       const refusal = describeInPlaceRefusal(expected, live, IMMUTABLE.test(err))
       return [...quoteError(err), ...refusal, ...adviseOnFixedClass(err)]
     }
-    const reasons = await checkRuntimeClass(run, release, manifest)
+    const reasons = await checkRuntimeClass(run, preparation, manifest)
     const claims = findVolumeClaims(manifest)
     if (reasons.length > 0 || claims === undefined) return reasons
     const found = await readLiveClaims(runInNamespace, claims)
@@ -115,15 +115,20 @@ export async function openCluster(
     const where = `claim ${claims.first} in ${place}`
     // Such a claim lasts only as long as its pod, and a StatefulSet then creates a blank one.
     if (own?.metadata.deletionTimestamp)
-      return checkMissingClaim(io, release, `${where}, except one that is being deleted`, options)
+      return checkMissingClaim(
+        io,
+        preparation,
+        `${where}, except one that is being deleted`,
+        options,
+      )
     // An account that may not list claims still sees whether the manifest's claim, or else the workload, exists.
     const sign = manifest.claims.has(claims.first) ? 'PersistentVolumeClaim' : manifest.kind
     const hasClaim = found ? own !== undefined : live.some(({ kind }) => kind === sign)
-    return hasClaim ? [] : checkMissingClaim(io, release, where, options)
+    return hasClaim ? [] : checkMissingClaim(io, preparation, where, options)
   }
 
-  const readClaimBytes: Target['readClaimBytes'] = async (release) => {
-    const { manifest, runInNamespace } = openManifest(release)
+  const readClaimBytes: Target['readClaimBytes'] = async (preparation) => {
+    const { manifest, runInNamespace } = toClusterManifest(preparation)
     const claims = findVolumeClaims(manifest)
     const found = (claims && (await readLiveClaims(runInNamespace, claims))) ?? []
     const sizes = found.flatMap((claim) => parseQuantity(requestOf(claim)) ?? [])
@@ -156,20 +161,21 @@ export async function openCluster(
   }
 
   /** Applies the manifest of a release that is final on chain, and waits for its pods. */
-  const start: Target['start'] = async (release, signal) => {
-    // From memory: during the wait for finality, a git checkout may have replaced release/pod.yaml.
-    const { podYaml } = release.prepared
-    const opened = openManifest(release)
-    const { manifest, runInNamespace, expected } = opened
+  const start: Target['start'] = async (preparation, signal) => {
+    // Do not read release/pod.yaml: a git checkout may have replaced it during the wait for finality.
+    const { podYaml } = preparation.prepared
+    const clusterManifest = toClusterManifest(preparation)
+    const { manifest, runInNamespace, expected } = clusterManifest
 
-    const hasUserSwitchedNamespace = (await readNamespace()) !== namespace
+    const hasUserSwitchedNamespace = (await readNamespace()) !== initialNamespace
     if (hasUserSwitchedNamespace) {
       const reason = `The namespace of the context ${context} changed meanwhile, so nothing was applied.`
       return { status: 'not-ready', reasons: [reason, 'Run this command again.'] }
     }
+
     const objectsBefore = await readLiveObjects(run, podYaml)
     if (isKubectlError(objectsBefore)) return fail(objectsBefore, signal)
-    // Kubernetes would change a Pod's annotations and images in place, under the guest of the old release.
+    // Applying to an existing bare Pod would not replace it: its VM would keep the old release's policy.
     const refusal = describeInPlaceRefusal(expected, objectsBefore)
     if (refusal.length > 0)
       return { status: 'not-ready', reasons: ['Nothing was applied.', ...refusal] }
@@ -183,20 +189,22 @@ export async function openCluster(
     for (const line of quoteLines(applied.out)) showLine(io, line)
     if (!applied.isOk) return fail(applied.err, signal)
 
-    // Only an app with a persistent volume has claims, which the manifest may have enlarged.
-    const expansion = claims && { claims, before: claimsBefore, live: objectsBefore, expected }
-    if (expansion !== undefined)
+    // The manifest may have enlarged a persistent volume, which may still be expanding as the pods start.
+    let readIsExpanding: AppliedChange['readIsExpanding']
+    if (claims !== undefined) {
+      const expansion = { claims, before: claimsBefore, live: objectsBefore, expected }
       await waitForExpansion(io, runInNamespace, expansion, timeoutSeconds, signal)
-    // An expansion may outlast that wait, so the watch of the pods keeps asking about it.
-    const readIsExpanding = expansion && watchExpansion(expansion, runInNamespace)
-    const rollout = await waitForPods(release, opened, { appliedAt, readIsExpanding }, signal)
+      readIsExpanding = watchExpansion(expansion, runInNamespace)
+    }
 
-    return reportRollout(release, opened, rollout, objectsBefore, signal)
+    const change = { appliedAt, readIsExpanding }
+    const rollout = await waitForPods(preparation, clusterManifest, change, signal)
+    return reportRollout(preparation, clusterManifest, rollout, objectsBefore, signal)
   }
 
   /** Adds the app's wallet to the outcome, and advice on its disks, its domain and leftover Services. */
   async function reportRollout(
-    release: Preparation,
+    preparation: Preparation,
     { manifest, runInNamespace, expected }: ClusterManifest,
     { pods, ...outcome }: PodOutcome & { pods: readonly Pod[] },
     objectsBefore: readonly LiveObject[],
@@ -208,14 +216,14 @@ export async function openCluster(
     const wallet = await findWallet(io, runInNamespace, currentPods, folder, options)
     const reasons = [
       ...outcome.reasons,
-      ...adviseOnBlankDisks(release.prepared, outcome, currentPods),
+      ...adviseOnBlankDisks(preparation.prepared, outcome, currentPods),
     ]
 
     if (outcome.status === 'deployed' || outcome.status === 'applied') {
       const isServiceNew = !hasHttpsService(objectsBefore, manifest)
       const awaitsLoadBalancer = isServiceNew && currentPods.length > 0
       const seconds = awaitsLoadBalancer ? Math.min(timeoutSeconds, LOAD_BALANCER_SECONDS) : 0
-      const domainAdvice = await describeDomain(release, {
+      const domainAdvice = await describeDomain(preparation, {
         ...expected,
         run: runInNamespace,
         visit: (url, domain) => visitApp(url, { domain, signal }),

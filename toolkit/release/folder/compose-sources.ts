@@ -128,15 +128,17 @@ export async function compareSources(
         result.changed.push(join(name, child))
     }
 
-    const finding = compareEntry(lock, source, entry, sealed)
-    if (finding?.list === 'edited') result.edited.push({ file: name, secrets: finding.secrets })
-    else if (finding) result[finding.list].push(name)
+    const classification = compareEntry(lock, source, entry, sealed)
+    if (classification?.list === 'edited')
+      result.edited.push({ file: name, secrets: classification.secrets })
+    else if (classification) result[classification.list].push(name)
   }
   return result
 }
 
 /** The list of a `Comparison` in which a source belongs. */
-type Finding = { list: Exclude<keyof Comparison, 'edited'> } | { list: 'edited'; secrets: string[] }
+type Classification =
+  { list: Exclude<keyof Comparison, 'edited'> } | { list: 'edited'; secrets: string[] }
 
 /** For a source that exists on disk. @returns `undefined` if there is nothing to report. */
 function compareEntry(
@@ -144,7 +146,7 @@ function compareEntry(
   source: Source,
   entry: Exclude<Entry, { kind: 'missing' }>,
   sealed: OpenVariables | undefined,
-): Finding | undefined {
+): Classification | undefined {
   const hasLocalFiles = entry.kind === 'folder' && hasFiles(entry.names)
   switch (source.kind) {
     case 'public': {

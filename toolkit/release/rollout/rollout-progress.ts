@@ -131,18 +131,18 @@ function sortPods(facts: RolloutFacts): SortedPods {
 /** @returns `undefined` for a pod that says nothing about this rollout. */
 function classifyPod(facts: RolloutFacts, pod: Pod): keyof SortedPods | undefined {
   const { expected, workload } = facts
-  const release = expected.originOf(pod.metadata.annotations)
+  const origin = expected.originOf(pod.metadata.annotations)
 
   if (!owns(expected, workload, pod)) {
     // Another workload's pod matters only while it runs an earlier release of this app.
-    if (release !== 'earlier' || isFinished(pod)) return undefined
+    if (origin !== 'earlier' || isFinished(pod)) return undefined
     return isTerminating(pod) ? 'leaving' : 'strays'
   }
 
   const hasAppliedTemplate = isUpToDate(expected, workload, pod)
   if (isFinished(pod)) return hasAppliedTemplate ? classifyFinishedPod(facts, pod) : undefined
   // The rollout waits for a terminating pod only if that pod still runs another release.
-  if (isTerminating(pod)) return release === 'current' ? undefined : 'leaving'
+  if (isTerminating(pod)) return origin === 'current' ? undefined : 'leaving'
   return hasAppliedTemplate ? 'current' : 'outdated'
 }
 

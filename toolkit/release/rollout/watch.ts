@@ -18,7 +18,7 @@ import { listServerObstacles } from './volume.ts'
 const POLL_SECONDS = 1.5
 const MIN_PAUSE_SECONDS = POLL_SECONDS / 3
 const MAX_REASONS = 6
-const MAX_NOTICES = 32
+const MAX_SHOWN_OBSTACLES = 32
 const NEXT_STEP =
   'Correct the cause and deploy again, or roll back. See docs/how-to/troubleshooting-a-pod.md.'
 const KEEP_WAITING = 'To keep waiting, run this command again.'
@@ -55,56 +55,60 @@ export async function watchRollout(
   const podHistory = { uptimes: trackUptimes(deps.now), crashes: trackEarlierCrashes(deps.change) }
   const deadlines = trackDeadlines(timeoutSeconds)
   const keyRecords = pollRecords(deps.readRecords, seconds)
-  const notices = createNotices(deps.onObstacle)
+  const printer = createObstaclePrinter(deps.onObstacle)
 
-  /** The cached key records may lack a recent grant, so bad news is checked against fresh ones. */
-  async function judge(
-    seen: Observation,
+  const endsWatch = (verdict: RolloutVerdict, elapsed: number): boolean =>
+    isSuccess(verdict) || deadlines.isTimeUp(verdict, elapsed)
+
+  /** Decides from the cached key records. They may lack a recent grant, so two cases need fresh ones. */
+  async function decideAndRecheck(
+    observation: Observation,
     elapsed: number,
     hasPodStarted: boolean,
   ): Promise<RolloutVerdict> {
-    const verdict = decide(deps.expected, seen, podHistory, keyRecords.latest())
-    const newlyLacksKey =
-      verdict.status === 'no-key' && (hasPodStarted || verdict.obstacles.some(notices.isNew))
-    const wouldEnd = isSuccess(verdict) || deadlines.isTimeUp(verdict, elapsed)
-    const isBadNews = newlyLacksKey || (wouldEnd && verdict.status !== 'deployed')
-    if (!isBadNews) return verdict
-    return decide(deps.expected, seen, podHistory, await keyRecords.readAnew())
+    const verdict = decide(deps.expected, observation, podHistory, keyRecords.latest())
+    const isKeyNewlyMissing =
+      verdict.status === 'no-key' && (hasPodStarted || verdict.obstacles.some(printer.isNew))
+    const endsUndeployed = endsWatch(verdict, elapsed) && verdict.status !== 'deployed'
+    if (isKeyNewlyMissing || endsUndeployed)
+      return decide(deps.expected, observation, podHistory, await keyRecords.readAnew())
+    return verdict
   }
 
-  let isWholeNamespace = false
+  let scope: 'workload' | 'namespace' = 'workload'
   while (!signal.aborted) {
     const polledAt = seconds()
     keyRecords.refresh() // In the background.
-    const seen = await deps.observe(isWholeNamespace)
-    const awaitsVolume = isClusterState(seen) && (await isVolumePending(deps, seen))
+    const observation: Observation = await deps.observe(scope === 'namespace')
+    const awaitsVolume = isClusterState(observation) && (await isVolumePending(deps, observation))
     if (signal.aborted) break
 
     const elapsed = seconds() - startedAt
-    const { hasPodStarted } = updatePodHistory(podHistory, seen, elapsed, awaitsVolume)
-    // Responses from before a pod's start say nothing about its key.
+    const { hasPodStarted } = updatePodHistory(podHistory, observation, elapsed, awaitsVolume)
+    // Key records from before a pod's start may lack its grant.
     if (hasPodStarted) keyRecords.expire()
-    const verdict = await judge(seen, elapsed, hasPodStarted)
+    const verdict = await decideAndRecheck(observation, elapsed, hasPodStarted)
     deadlines.recordObstacles(verdict.obstacles, elapsed)
 
-    // Success needs a look at the whole namespace, where pods of an earlier release may still run.
-    if (isSuccess(verdict) && !isWholeNamespace) {
-      isWholeNamespace = true
+    // Another workload may still run an earlier release, so confirm a success with all the namespace's pods.
+    if (isSuccess(verdict) && scope === 'workload') {
+      scope = 'namespace'
       continue
     }
-    if (isSuccess(verdict) || deadlines.isTimeUp(verdict, elapsed)) {
-      const pods = isClusterState(seen) ? seen.pods : []
+    if (endsWatch(verdict, elapsed)) {
+      const pods = isClusterState(observation) ? observation.pods : []
       return { status: verdict.status, reasons: explain(verdict, deadlines.isOverdue), pods }
     }
 
-    for (const obstacle of verdict.obstacles) notices.showOnce(obstacle)
+    for (const obstacle of verdict.obstacles) printer.showOnce(obstacle)
     deps.onProgress(elapsed, verdict.summary)
     await deps.sleep(Math.max(MIN_PAUSE_SECONDS, polledAt + POLL_SECONDS - seconds()))
   }
   return { status: 'interrupted', reasons: [], pods: [] }
 }
 
-const isClusterState = (seen: Observation): seen is ClusterState => 'pods' in seen
+const isClusterState = (observation: Observation): observation is ClusterState =>
+  'pods' in observation
 
 type PodHistory = {
   uptimes: ReturnType<typeof trackUptimes>
@@ -113,24 +117,24 @@ type PodHistory = {
 
 function updatePodHistory(
   { uptimes, crashes }: PodHistory,
-  seen: Observation,
+  observation: Observation,
   elapsed: number,
   awaitsVolume: boolean,
 ): { hasPodStarted: boolean } {
-  if (!isClusterState(seen)) return { hasPodStarted: false }
-  crashes.update(elapsed, seen.pods, awaitsVolume)
-  return { hasPodStarted: uptimes.update(elapsed, seen) }
+  if (!isClusterState(observation)) return { hasPodStarted: false }
+  crashes.update(elapsed, observation.pods, awaitsVolume)
+  return { hasPodStarted: uptimes.update(elapsed, observation) }
 }
 
 function decide(
   expected: Expected,
-  seen: Observation,
+  observation: Observation,
   { uptimes, crashes }: PodHistory,
   records: KeyRecords | NoRecords,
 ): RolloutVerdict {
-  if (!isClusterState(seen)) return seen // Already a verdict: the workload is gone or unreadable.
+  if (!isClusterState(observation)) return observation // Already a verdict: the workload is gone or unreadable.
   return decideRollout({
-    ...seen,
+    ...observation,
     expected,
     records,
     upSecondsOf: uptimes.of,
@@ -156,19 +160,19 @@ function trackDeadlines(timeoutSeconds: number) {
   }
 }
 
-type Notices = {
+type ObstaclePrinter = {
   /** No obstacle with this cause has been shown. */
   isNew: (obstacle: Obstacle) => boolean
   showOnce: (obstacle: Obstacle) => void
 }
 
-function createNotices(show: (line: string) => void): Notices {
+function createObstaclePrinter(show: (line: string) => void): ObstaclePrinter {
   const shown = new Set<string>()
   const isNew = ({ cause, id }: Obstacle): boolean => !shown.has(cause ?? id)
   return {
     isNew,
     showOnce(obstacle) {
-      if (!isNew(obstacle) || shown.size >= MAX_NOTICES) return
+      if (!isNew(obstacle) || shown.size >= MAX_SHOWN_OBSTACLES) return
       shown.add(obstacle.cause ?? obstacle.id)
       show(obstacle.text)
     },
@@ -183,6 +187,7 @@ async function isVolumePending(
   return (await change.readIsExpanding?.()) === true
 }
 
+/** 'deployed': the pods have their key. 'applied': their key could not be checked. */
 const isSuccess = ({ status }: RolloutVerdict): boolean =>
   status === 'deployed' || status === 'applied'
 
