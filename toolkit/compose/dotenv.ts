@@ -83,7 +83,7 @@ function checkName(
 
   // The last line of a pasted private key, such as `dGhpcw==`, also reads as NAME=value.
   const rating = rateAssignment(name.replaceAll('.', '_'), afterSeparator.trim(), lines, index)
-  const looksLikeBase64 = rating === 'unknown'
+  const looksLikeBase64 = rating === 'key'
   if (looksLikeBase64) fail(index, LOOKS_LIKE_BASE64)
   if (rating === 'unsure') onDoubtfulName(index + 1)
 }

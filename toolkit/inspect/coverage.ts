@@ -70,22 +70,23 @@ export async function checkCoverage(
     unattested: new Set(unattested),
     accepted: options.accepted,
   })
-  const { entries, unreviewed } = outcome
-  const reviewed = new Set([...outcome.reviewed].map(({ id }) => id))
+  const { entries: reviews, unreviewed: unreviewedSettings } = outcome
+  const reviewedReleaseIds = new Set([...outcome.reviewed].map(({ id }) => id))
 
-  // An outage can change the hash of a review, and such a hash is not offered for acceptance.
+  // A review's hash may cover what a registry returned. After an outage that hash could differ,
+  // so the review is withheld.
   const outages = [...provenance.outages.values(), ...configOutages]
-  const stableReviews = outages.length > 0 ? keepStableReviews(entries, holders) : entries
-  const isBlockedByOutage = stableReviews.length < entries.length
+  const stableReviews = outages.length > 0 ? keepStableReviews(reviews, holders) : reviews
+  const isBlockedByOutage = stableReviews.length < reviews.length
   if (isBlockedByOutage)
     return {
       sources,
-      unreviewed,
-      reviewed,
+      unreviewed: unreviewedSettings,
+      reviewed: reviewedReleaseIds,
       row: withOutages(provenance.row, outages),
       reviews: stableReviews,
       unattested: unattested.filter((image) => !provenance.outages.has(image)),
-      app: withVerdictOnOpenHolders(app, holders, outcome, options, BLOCKED_BY_OUTAGE),
+      app: markOpenHolders(app, holders, outcome, options, BLOCKED_BY_OUTAGE),
     }
 
   const coverageVerdict =
@@ -97,11 +98,11 @@ export async function checkCoverage(
   return {
     row: extendRow(provenance.row, coverageVerdict, unreadConfigCount, warnings),
     sources,
-    unreviewed,
-    reviewed,
-    reviews: entries,
+    unreviewed: unreviewedSettings,
+    reviewed: reviewedReleaseIds,
+    reviews,
     unattested,
-    app: withVerdictOnOpenHolders(app, holders, outcome, options, NOT_COVERED),
+    app: markOpenHolders(app, holders, outcome, options, NOT_COVERED),
   }
 }
 
@@ -120,7 +121,8 @@ function judgeCoverage(
   )
 }
 
-function withVerdictOnOpenHolders(
+/** Adds the verdict to each holder with settings whose review is still open. */
+function markOpenHolders(
   app: AppFacts,
   holders: readonly Assessed[],
   { openSettings }: ReviewOutcome,
@@ -189,12 +191,12 @@ const describeUnread = (images: number): string | false =>
  * depends on what the registries returned, and may be another one after an outage.
  */
 function keepStableReviews(
-  entries: readonly ReviewEntry[],
+  reviews: readonly ReviewEntry[],
   holders: readonly Assessed[],
 ): ReviewEntry[] {
-  const own = holders.flatMap(({ reviews }) => [...reviews.code, ...reviews.identity])
+  const own = holders.flatMap((holder) => [...holder.reviews.code, ...holder.reviews.identity])
   const hashes = new Set(own.map(({ hash }) => hash))
-  return entries.filter(({ isAccepted, hash }) => isAccepted || hashes.has(hash))
+  return reviews.filter(({ isAccepted, hash }) => isAccepted || hashes.has(hash))
 }
 
 function withOutages(row: Row, causes: readonly string[]): Row {

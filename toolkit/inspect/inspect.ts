@@ -138,12 +138,13 @@ export async function evaluateApp(
   // The releases that had, have or will get a key of these generations.
   const holders = allHoldersOf(appOnChain, generations)
 
-  // What build provenance does not cover needs the user's review, which affects releases' verdicts.
+  // What build provenance does not cover needs the user's review. In `reviewedApp`, a release with
+  // such settings passes only if the user has accepted them.
   const options = { repositories: [], accepted: [], readImageConfig, ...input }
-  const sourceCheck = await checkCoverage(appOnChain, holders, options)
-  const reviewedApp = sourceCheck.app
+  const coverage = await checkCoverage(appOnChain, holders, options)
+  const reviewedApp = coverage.app
   const state = stateOf(reviewedApp, operatorSet)
-  const chainRows = listChainRows(sourceCheck, operatorSet, holders, generations, options)
+  const chainRows = listChainRows(coverage, operatorSet, holders, generations, options)
 
   return {
     rows: [...chainRows, ...live.rows],
@@ -151,11 +152,11 @@ export async function evaluateApp(
     releases: listReleases(reviewedApp, (release) => custodyIn(operatorSet, release)),
     threshold: operatorSet.epoch?.threshold ?? null,
     operators: operatorSet.members,
-    sources: sourceCheck.sources,
-    reviews: sourceCheck.reviews,
+    sources: coverage.sources,
+    reviews: coverage.reviews,
     isStrict: input.strict === true,
-    unreviewed: sourceCheck.unreviewed,
-    unattested: sourceCheck.unattested,
+    unreviewed: coverage.unreviewed,
+    unattested: coverage.unattested,
     trustedClouds: listTrustedClouds(holders, operatorSet.methods ?? []),
     secretAddresses: secretAddressesOf(reviewedApp),
     hasVolume: hasVolume(appOnChain, holders),
@@ -172,26 +173,26 @@ function listGenerationsInUse(facts: AppFacts, live: LiveResult): number[] {
 }
 
 function listChainRows(
-  sourceCheck: Coverage,
+  coverage: Coverage,
   operatorSet: SetFacts,
   holders: readonly Assessed[],
   generations: number[],
   options: CoverageOptions & Pick<Inspection, 'minDelay'>,
 ): Row[] {
-  const { app } = sourceCheck
+  const { app } = coverage
 
   // With --repo, exit code 0 says that nothing but that source ran, so no review may be open.
   const isReviewDue =
-    options.repositories.length > 0 && sourceCheck.reviews.some((review) => !review.isAccepted)
+    options.repositories.length > 0 && coverage.reviews.some((review) => !review.isAccepted)
   const requireIfDue = (check: Row): Row => ({ ...check, required: check.required || isReviewDue })
 
   // A row that depends on a review passes only by the user's acceptance, and is marked so.
-  const hasCodeReview = ({ id }: Assessed): boolean => sourceCheck.reviewed.has(id)
+  const hasCodeReview = ({ id }: Assessed): boolean => coverage.reviewed.has(id)
   const hasReview = (release: Assessed): boolean =>
     hasCodeReview(release) || release.reviews.identity.length > 0
   // With --strict, the releases' own reviews do not apply.
   const hasSourceReview =
-    sourceCheck.unattested.length > 0 ||
+    coverage.unattested.length > 0 ||
     (!options.strict && holders.some(({ reviews }) => reviews.code.length > 0))
   const hasHistoryReview = findHolders(app.releases, generations).some(hasCodeReview)
 
@@ -199,7 +200,7 @@ function listChainRows(
     operatorsRow(operatorSet),
     controlRow(app, options.minDelay),
     markAccepted(requireIfDue(releaseRow(app)), runningOf(app).some(hasReview)),
-    markAccepted(sourceCheck.row, hasSourceReview),
+    markAccepted(coverage.row, hasSourceReview),
     markAccepted(requireIfDue(historyRow(app, operatorSet, generations)), hasHistoryReview),
     markAccepted(requireIfDue(pendingRow(app, operatorSet)), comingOf(app).some(hasReview)),
   ]

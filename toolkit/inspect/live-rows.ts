@@ -91,7 +91,7 @@ const valuesOf = ({ release }: Assessed): unknown =>
   release && [release.encryptedEnv, declaredEnv(release)]
 
 /** The releases that pin the pod's initdata: those that operators serve now, and all on chain. */
-type MatchingReleases = Record<'served' | 'all', readonly Assessed[]>
+type PinningReleases = Record<'served' | 'all', readonly Assessed[]>
 /** A row that has passed also has the pod's release and the source of its mnemonic. */
 type LiveRow = Row & { running?: Assessed; mnemonic?: string }
 
@@ -106,7 +106,7 @@ const unknownRow = (reason: string, details: Detail[]): Row =>
 async function liveRow(
   { visit, app, facts, verify }: LiveInput,
   signer: Signer,
-  matching: MatchingReleases,
+  pinning: PinningReleases,
 ): Promise<LiveRow> {
   if (signer.appId.toLowerCase() !== app)
     return failedRow(`The server says that it is another app, ${signer.appId}.`)
@@ -126,15 +126,15 @@ async function liveRow(
 
   const { algorithm, digest } = visit.document.attestation.initdata
   const details: Detail[] = [...attested.details, ['initdata', `${algorithm}:${digest}`]]
-  if (matching.served.length === 0)
-    return unservedInitdataRow(matching, facts.served, algorithm, details)
+  if (pinning.served.length === 0)
+    return unservedInitdataRow(pinning, facts.served, algorithm, details)
   if (!attested.enforcesInitdata) {
     const reason = 'The network file does not list this guest image as enforcing its configuration.'
     return unknownRow(reason, details)
   }
 
   const [newestServed] = facts.served
-  return runningReleaseRow(attested, matching, newestServed, details)
+  return runningReleaseRow(attested, pinning, newestServed, details)
 }
 
 function refusedEvidenceRow(
@@ -152,12 +152,12 @@ function refusedEvidenceRow(
 }
 
 function unservedInitdataRow(
-  matching: MatchingReleases,
+  pinning: PinningReleases,
   everyServed: readonly Assessed[],
   algorithm: string,
   details: Detail[],
 ): Row {
-  const unserved = matching.all.at(-1)
+  const unserved = pinning.all.at(-1)
   if (unserved !== undefined)
     return failedRow(`The pod runs release ${unserved.id}, which operators do not serve now.`)
 
@@ -176,7 +176,7 @@ function unservedInitdataRow(
 /** Finds the served release whose values and secrets the pod has, and checks how the pod booted. */
 function runningReleaseRow(
   attested: Attested,
-  matching: MatchingReleases,
+  pinning: PinningReleases,
   newestServed: Assessed | undefined,
   evidenceDetails: Detail[],
 ): LiveRow {
@@ -188,10 +188,10 @@ function runningReleaseRow(
   const { sha256, mnemonic } = environment
   const details: Detail[] = [...evidenceDetails, ['environment', sha256], ['mnemonic', mnemonic]]
 
-  const withSameEnvironment = matching.all.filter((release) => hasEnvironment(release, sha256))
+  const withSameEnvironment = pinning.all.filter((release) => hasEnvironment(release, sha256))
   // Publishing a release again, to disclose it or to close its window, changes nothing for a pod.
   // So the pod counts as running any served release with the values that it booted with.
-  const running = matching.served.find((served) =>
+  const running = pinning.served.find((served) =>
     withSameEnvironment.some((release) => isDeepStrictEqual(valuesOf(release), valuesOf(served))),
   )
   if (running === undefined)

@@ -1,7 +1,7 @@
 /**
  * Reads what an inspection needs of the operator set and of the app.
  * Operators are those that the registry lists. Members are those with a share in the active epoch.
- * A release may keep an earlier one, which operators then also serve during the rollout.
+ * A release may name a previous release, which operators keep serving during the rollout.
  * @module
  */
 
@@ -36,7 +36,7 @@ import type { Trust } from '../assessment/release.ts'
 import { type AppRef, readView } from '../chain/status.ts'
 import type { NetworkChain } from '../network/open.ts'
 import { readFeatures } from '../network/operator-features.ts'
-import { readActive } from '../network/status.ts'
+import { readActiveEpoch } from '../network/status.ts'
 import { readUpgraders } from './admins.ts'
 import type { SetFacts } from './chain-rows.ts'
 import { type AppFacts, assessReleases, type Workload } from './releases.ts'
@@ -50,14 +50,14 @@ type Operator = OperatorSet['operators'][number]
 export async function readSet(chain: NetworkChain, nowSeconds: number): Promise<SetFacts> {
   const { reader, config, network } = chain
   const operatorSet = await readOperatorSet(reader, config.contracts)
-  const [{ output: certifiedEpoch, failure }, features, policies, registrar] = await Promise.all([
-    readActive(chain, domainOf(config), operatorSet),
+  const [{ certified, failure }, features, policies, registrar] = await Promise.all([
+    readActiveEpoch(chain, domainOf(config), operatorSet),
     Promise.all(operatorSet.operators.map(askForFeatures)),
     Promise.all(operatorSet.operators.map(askForPolicy)),
     readRegistrar(chain, operatorSet),
   ])
-  const epoch = certifiedEpoch?.output
-  const members = describeMembers(operatorSet, certifiedEpoch, features)
+  const epoch = certified?.output
+  const members = describeMembers(operatorSet, certified, features)
 
   const networkPolicy = publishPolicy(config)
   // `policies` is in the order of the registry, which may list other operators than the epoch does.
@@ -123,12 +123,11 @@ function readRegistrar({ reader, config }: NetworkChain, { block }: OperatorSet)
  */
 function describeMembers(
   operatorSet: OperatorSet,
-  certifiedEpoch: Winner | undefined,
+  certified: Winner | undefined,
   features: readonly (readonly string[] | undefined)[],
 ) {
-  const established =
-    certifiedEpoch && establishedMembers(certifiedEpoch, operatorSet.block.timestamp)
-  return (certifiedEpoch?.output.members ?? operatorSet.operators).map(({ address }) => {
+  const established = certified && establishedMembers(certified, operatorSet.block.timestamp)
+  return (certified?.output.members ?? operatorSet.operators).map(({ address }) => {
     const index = indexIn(operatorSet, address)
     const announced = features[index] ?? []
     const servesAppSign = announced.includes(APP_SIGN_FEATURE)
@@ -144,13 +143,14 @@ function describeMembers(
 
 /** @throws EigenxError CHAIN_*, CONTRACT_UNEXPECTED */
 export async function readApp(
-  place: AppRef,
+  appRef: AppRef,
   givenInitdata: readonly Workload[],
   trust: Trust,
 ): Promise<AppFacts & { block: number }> {
-  const { reader, appController, app } = place
-  const { releases: state, served: serving } = await readView(place)
-  const { latest: latestBlock, current, pending } = state
+  const { reader, appController, app } = appRef
+  // `serving` has the release whose pods operators give keys to, if there is one.
+  const { releases: contractState, served: serving } = await readView(appRef)
+  const { latest: latestBlock, current, pending } = contractState
 
   const context = {
     reader,
@@ -161,18 +161,18 @@ export async function readApp(
   }
   const isServed = 'release' in serving
   // Only EigenCompute's AppController has admins. The status NONE means that there is no such app.
-  const hasAdmins = !isOwnRegistry(appController) && state.status !== 'NONE'
-  const [history, keptByCurrent, keptByPending, admins] = await Promise.all([
+  const hasAdmins = !isOwnRegistry(appController) && contractState.status !== 'NONE'
+  const [history, previousOfCurrent, previousOfPending, admins] = await Promise.all([
     readAppHistory(context),
     isServed ? serving.previous?.().catch(refusalAsNothing()) : undefined,
-    pending && readKeptRelease(context, pending),
-    hasAdmins ? readUpgraders(place, latestBlock) : undefined,
+    pending && readPreviousRelease(context, pending),
+    hasAdmins ? readUpgraders(appRef, latestBlock) : undefined,
   ])
-  const servedReleases = isServed ? [serving.release, keptByCurrent] : []
+  const servedReleases = isServed ? [serving.release, previousOfCurrent] : []
 
   // Releases that the contract state names exist, even if the event scan missed them.
-  const namedByState = [current, pending, ...servedReleases, keptByPending?.release]
-  const published = mergeReleases(history.releases, namedByState, pending)
+  const namedByContract = [current, pending, ...servedReleases, previousOfPending?.release]
+  const published = mergeReleases(history.releases, namedByContract, pending)
   const hasMissedEvents = published.length > history.releases.length
 
   const releases = assessReleases(published, givenInitdata, trust)
@@ -181,21 +181,21 @@ export async function readApp(
 
   return {
     block: Number(latestBlock.number),
-    owner: state.creator,
+    owner: contractState.creator,
     admins,
-    status: state.status,
-    timelock: state.timelock,
+    status: contractState.status,
+    timelock: contractState.timelock,
     isOwnRegistry: isOwnRegistry(appController),
     releases,
     completeness: hasMissedEvents ? 'gaps' : history.completeness,
     current: assessmentOf(current),
     pending: assessmentOf(pending),
-    kept: keptByPending && {
-      until: keptByPending.until,
-      release: assessmentOf(keptByPending.release),
+    kept: previousOfPending && {
+      until: previousOfPending.until,
+      release: assessmentOf(previousOfPending.release),
     },
     served: servedReleases.flatMap((release) => assessmentOf(release) ?? []),
-    unavailable: state.unavailable?.shortMessage,
+    unavailable: contractState.unavailable?.shortMessage,
   }
 }
 
@@ -225,9 +225,9 @@ function mergeReleases(
 
 /**
  * The release that operators would serve beside the pending one. It may be any that was ever current.
- * @returns `undefined` if none is kept. If one is kept but cannot be read, only `until` is set.
+ * @returns `undefined` if there is none. If it cannot be read, only `until` is set.
  */
-async function readKeptRelease(
+async function readPreviousRelease(
   context: ReleaseContext,
   { publicEnv, block }: Release,
 ): Promise<{ release: Release | undefined; until: number } | undefined> {

@@ -8,14 +8,14 @@ import { type Layer, type LayerEntry, LayerError } from './layer.ts'
 
 /** The same limit as Linux's. */
 const MAX_LINKS = 40
-/** Kept at the first scan of a layer; any other file costs a second one. */
+/** Kept at the first read of a layer; any other file costs a second one. */
 const USUAL_FILES = ['/etc/passwd', '/etc/group']
 
 /** Reads one layer: all its entries, with the content of only the `wanted` files. */
-type Scan = (wanted: readonly string[]) => Promise<Layer>
-type Found = { path: string; entry: LayerEntry; scan: Scan }
-/** The layers, the top one first. `load` scans a layer when it is first needed. */
-type Stack = { topDown: readonly Scan[]; load: (scan: Scan) => Promise<Layer> }
+type LayerReader = (wanted: readonly string[]) => Promise<Layer>
+type Found = { path: string; entry: LayerEntry; reader: LayerReader }
+/** The layers, the top one first. `load` reads a layer when it is first needed. */
+type Stack = { topDown: readonly LayerReader[]; load: (reader: LayerReader) => Promise<Layer> }
 
 export type FileSystem = {
   /** Empty if there is no such file. */
@@ -28,15 +28,15 @@ export type FileSystem = {
   listLinks(): Promise<Record<string, string>>
 }
 
-/** @param scans - One for each layer, lowest first. */
-export function openFileSystem(scans: readonly Scan[]): FileSystem {
-  const layers = new Map<Scan, Layer>()
-  const load = async (scan: Scan): Promise<Layer> => {
-    const layer = layers.get(scan) ?? (await scan(USUAL_FILES))
-    layers.set(scan, layer)
+/** @param readers - One for each layer, lowest first. */
+export function openFileSystem(readers: readonly LayerReader[]): FileSystem {
+  const cache = new Map<LayerReader, Layer>()
+  const load = async (reader: LayerReader): Promise<Layer> => {
+    const layer = cache.get(reader) ?? (await reader(USUAL_FILES))
+    cache.set(reader, layer)
     return layer
   }
-  const stack = { topDown: scans.toReversed(), load }
+  const stack = { topDown: readers.toReversed(), load }
 
   return {
     read: (path) => readFile(stack, path),
@@ -50,16 +50,16 @@ async function readFile(stack: Stack, path: string): Promise<string> {
   const found = await lookUp(stack, await resolveSymlinks(stack, path))
   if (found?.entry.type !== 'file') return ''
 
-  // The first scan kept only the content of USUAL_FILES.
+  // The first read kept only the content of USUAL_FILES.
   const entry =
-    'content' in found.entry ? found.entry : (await found.scan([found.path])).get(found.path)
+    'content' in found.entry ? found.entry : (await found.reader([found.path])).get(found.path)
   return (entry?.type === 'file' && entry.content) || ''
 }
 
 async function listLinks(stack: Stack): Promise<Record<string, string>> {
   const links: Record<string, string> = {}
-  for (const scan of stack.topDown)
-    for (const [path, { type }] of await stack.load(scan)) {
+  for (const reader of stack.topDown)
+    for (const [path, { type }] of await stack.load(reader)) {
       // A hard link (`link`) may lead to a symbolic link, and a higher layer may replace either.
       if (type !== 'symlink' && type !== 'link') continue
       const entry = (await lookUp(stack, path))?.entry
@@ -70,8 +70,8 @@ async function listLinks(stack: Stack): Promise<Record<string, string>> {
 
 async function ownerOf(stack: Stack, path: string): Promise<number> {
   const resolved = await resolveSymlinks(stack, path)
-  for (const scan of stack.topDown) {
-    const layer = await stack.load(scan)
+  for (const reader of stack.topDown) {
+    const layer = await stack.load(reader)
     const entry = layer.get(resolved)
     if (entry !== undefined && entry.type !== 'directory') break
     // A directory that this layer only implies has no `uid`, and keeps the owner of a lower layer.
@@ -83,8 +83,8 @@ async function ownerOf(stack: Stack, path: string): Promise<number> {
 
 async function hasFilesIn(stack: Stack, path: string): Promise<boolean> {
   const prefix = `${await resolveSymlinks(stack, path)}/`
-  for (const scan of stack.topDown) {
-    const layer = await stack.load(scan)
+  for (const reader of stack.topDown) {
+    const layer = await stack.load(reader)
     for (const name of layer.keys()) {
       if (!name.startsWith(prefix)) continue
       const isWhiteout = posix.basename(name).startsWith('.wh.')
@@ -104,12 +104,12 @@ async function lookUp(
   if (links > MAX_LINKS) throw new LayerError(`${path} is a link that loops`)
 
   const { topDown, load } = stack
-  for (const scan of topDown.slice(firstLayer)) {
-    const layer = await load(scan)
+  for (const reader of topDown.slice(firstLayer)) {
+    const layer = await load(reader)
     const entry = layer.get(path)
     if (entry?.type === 'link')
-      return lookUp(stack, posix.resolve('/', entry.target), topDown.indexOf(scan), links + 1)
-    if (entry !== undefined) return { path, entry, scan }
+      return lookUp(stack, posix.resolve('/', entry.target), topDown.indexOf(reader), links + 1)
+    if (entry !== undefined) return { path, entry, reader }
     if (hidesLower(layer, path)) break
   }
   return undefined

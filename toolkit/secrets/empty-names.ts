@@ -6,7 +6,7 @@
  */
 
 /** `unsure`: the text is written like a name, but a key could end with the same text. */
-export type EmptyName = 'name' | 'unsure' | 'unknown'
+export type NameRating = 'name' | 'unsure' | 'key'
 
 const MAX_WORD_LENGTH = 32
 /** As in `OAUTH2` and `B2B2C`. */
@@ -27,15 +27,15 @@ const MAX_READ_ABOVE = 64
  * @param rest - What follows the first `=`: nothing, more padding, or the rest of a list or URL.
  * @param above - The last line before the name that is not blank.
  */
-export function rateEmptyName(name: string, rest: string, above: string): EmptyName {
+export function rateEmptyName(name: string, rest: string, above: string): NameRating {
   // In `PASSWORD==x7k`, the value begins with `=`. Padding ends a key.
   if (/^=+[A-Za-z\d]/.test(rest)) return 'name'
-  if (rest.startsWith('=') || !isWords(name)) return 'unknown'
+  if (rest.startsWith('=') || !isWords(name)) return 'key'
   if (!LAST_BEFORE_PADDING.test(name) || COMMON_ENDING.test(name)) return 'name'
   const isOneWord = !name.includes('_')
-  if (isOneWord && name.length >= KEY_LENGTH) return 'unknown'
+  if (isOneWord && name.length >= KEY_LENGTH) return 'key'
   const before = lastRunOf(above)
-  if (!isWords(before)) return isMixedCase(name) ? 'unknown' : 'unsure'
+  if (!isWords(before)) return isMixedCase(name) ? 'key' : 'unsure'
   if (mayBeginKey(before, isOneWord)) return 'unsure'
   const isSnakeCase = !isOneWord && !isMixedCase(name)
   return isSnakeCase || name.length < SHORT_KEY_LENGTH ? 'name' : 'unsure'

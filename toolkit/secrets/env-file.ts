@@ -5,7 +5,7 @@
  */
 import dotenv from 'dotenv'
 import { configInvalid } from '../../sdk/errors.ts'
-import { type EmptyName, rateEmptyName } from './empty-names.ts'
+import { type NameRating, rateEmptyName } from './empty-names.ts'
 import { isVariableName } from './entries.ts'
 import { findEncryption } from './review.ts'
 
@@ -78,8 +78,8 @@ export function parseEnvFile(
 }
 
 /** The last line of a pasted base64 key looks like `NAME=`, and names are public. */
-function reportPastedKey(rating: EmptyName, { warn, refusal }: Reporter): void {
-  if (rating === 'unknown') throw refusal(MAYBE_KEY)
+function reportPastedKey(rating: NameRating, { warn, refusal }: Reporter): void {
+  if (rating === 'key') throw refusal(MAYBE_KEY)
   if (rating === 'unsure') warn(MAYBE_KEY)
 }
 
@@ -116,7 +116,7 @@ function warnOfMisreading({ line, name, written, value }: Statement, { warn }: R
 }
 
 /**
- * Whether the line at `index` is a variable (`name`), looks like a pasted key (`unknown`), or may be
+ * Whether the line at `index` is a variable (`name`), looks like a pasted key (`key`), or may be
  * either (`unsure`).
  * @param rest - What follows `name=`.
  */
@@ -125,7 +125,7 @@ export function rateAssignment(
   rest: string,
   lines: readonly string[],
   index: number,
-): EmptyName {
+): NameRating {
   if (NO_VALUE.test(rest)) return rateEmptyName(name, rest, lineAbove(lines, index))
   if (!MAYBE_NO_VALUE.test(lines[index] ?? '')) return 'name'
   return rateEmptyName(name, rest, lineAbove(lines, index)) === 'name' ? 'name' : 'unsure'

@@ -162,40 +162,41 @@ type Change = {
  * @throws UsageError for an invalid mnemonic
  */
 export function nextIndex(before: OpenVault, change: Change): VaultIndex {
-  const { index } = before
+  const oldIndex = before.index
   const { content, target, now } = change
   const { values, references, keys } = content
 
   const changed = listChangedSecrets(before, change)
-  const isRetargeted = index !== undefined && !isDeepStrictEqual(index.target, target)
-  const isSame = changed.size === 0 && !isRetargeted && isDeepStrictEqual(index?.keys, keys)
+  const isRetargeted = oldIndex !== undefined && !isDeepStrictEqual(oldIndex.target, target)
+  const isCiphertextCurrent =
+    changed.size === 0 && !isRetargeted && isDeepStrictEqual(oldIndex?.keys, keys)
   // References are not in the ciphertext, so they can change without sealing again.
-  if (index && isSame && !change.needsRelease) return { ...index, references }
+  if (oldIndex && isCiphertextCurrent && !change.needsRelease) return { ...oldIndex, references }
 
   refuseInvalidMnemonic(content)
   const sealed = sealTo(target, environmentOf(content))
 
   // A changed target gets a new version, and so does each changed secret.
-  const oldLineage = index?.lineage ?? NO_LINEAGE
+  const oldLineage = oldIndex?.lineage ?? NO_LINEAGE
   const { versions, lineage } = changeSecrets(
     {
-      summary: index?.summary,
+      summary: oldIndex?.summary,
       lineage: isRetargeted ? changeSetting(oldLineage, TARGET, now) : oldLineage,
     },
     { entries: Object.keys(values), changed, now },
   )
-  const summary = nextSummary(index, change, sealed, versions)
+  const summary = nextSummary(oldIndex, change, sealed, versions)
 
-  const defaults = { createdAt: now, unsigned: [] }
   return {
-    ...defaults,
-    ...index,
+    createdAt: now,
+    unsigned: [],
+    ...oldIndex, // An existing vault keeps its `createdAt`, `unsigned` and `base`.
     target,
     ciphertext: toBase64(sealed),
     summary,
     references,
     keys,
-    history: index ? [...index.history, index.summary.revision].slice(-MAX_HISTORY) : [],
+    history: oldIndex ? [...oldIndex.history, oldIndex.summary.revision].slice(-MAX_HISTORY) : [],
     lineage: change.choosesWallet ? withWalletConsent(lineage, summary) : lineage,
   }
 }

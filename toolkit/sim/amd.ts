@@ -116,7 +116,7 @@ type Chip = {
  */
 export async function createAmd(
   now: number,
-  source: VcekSource = 'evidence',
+  vcekSource: VcekSource = 'evidence',
   cspId?: string,
   { processor, minimumTcb }: AmdHost = { processor: 'Milan' },
 ): Promise<Amd> {
@@ -131,7 +131,7 @@ export async function createAmd(
     const toEvidence = (signature: ReportSignature) =>
       JSON.stringify({
         attestation_report: { ...report, signature },
-        cert_chain: source === 'kds' ? null : [{ cert_type: kind, data: [...leaf] }],
+        cert_chain: vcekSource === 'kds' ? null : [{ cert_type: kind, data: [...leaf] }],
       })
 
     // The agent returns the report's fields as JSON, but the firmware signs their binary

@@ -114,7 +114,7 @@ export async function startDevnet(options: DevnetOptions = {}): Promise<Devnet> 
 }
 
 async function assemble(options: DevnetOptions, cleanup: Cleanup): Promise<Devnet> {
-  const report = createReporter(options, cleanup.signal)
+  const reportProgress = createReporter(options, cleanup.signal)
   const folder = options.folder ?? (await mkdtemp(join(tmpdir(), 'eigenx-tee-devnet-')))
   if (options.folder === undefined) cleanup.add(() => rm(folder, { recursive: true, force: true }))
   const { keyFolder = folder } = options
@@ -127,7 +127,7 @@ async function assemble(options: DevnetOptions, cleanup: Cleanup): Promise<Devne
     isOwn: options.ownContracts === true,
     gated: options.gated,
     cleanup,
-    report,
+    report: reportProgress,
   }
   const [vendor, cliPath, preparedChain] = await settleAll(
     [createVendor(options.tee ?? 'snp', options.vcek), locateCli(), prepareChain(chainInput)],
@@ -141,7 +141,7 @@ async function assemble(options: DevnetOptions, cleanup: Cleanup): Promise<Devne
     options,
     cleanup,
   )
-  report({ step: 'operators', operators })
+  reportProgress({ step: 'operators', operators })
 
   const machine = await startMachine({ vendor, cliPath, folder, cleanup, port: agentPort })
   const publish = createPublisher(
@@ -153,7 +153,7 @@ async function assemble(options: DevnetOptions, cleanup: Cleanup): Promise<Devne
   const members = operators.filter(({ address }) => preparedChain.members.includes(address))
   const { genesis, app } = await publishDuringDkg(contracts, members, publish, options, cleanup)
   await callAnvil(chain.url, [['evm_setIntervalMining', [BLOCK_TIME_SECONDS]]])
-  report({ step: 'app', app })
+  reportProgress({ step: 'app', app })
 
   return {
     folder,
@@ -243,16 +243,16 @@ async function publishDuringDkg(
   cleanup: Cleanup,
 ): Promise<Pick<Devnet, 'genesis' | 'app'>> {
   const { signal } = cleanup
-  const report = createReporter(options, signal)
+  const reportProgress = createReporter(options, signal)
 
   const generating = waitForGenesis(members, undefined, signal).then((result) => {
-    report({ step: 'genesis', genesis: result })
+    reportProgress({ step: 'genesis', genesis: result })
     return result
   })
   // The DKG posts its key to the EpochLog seconds before the key is active. Publishing meanwhile
   // lets the release and the key become final at about the same time.
   const publishingEarly = foreseeKey(contracts, signal).then(async (masterPublicKey) => {
-    report({ step: 'posted' })
+    reportProgress({ step: 'posted' })
     return {
       masterPublicKey,
       app: options.publishesLate ? undefined : await publish(masterPublicKey),
