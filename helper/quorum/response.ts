@@ -51,7 +51,8 @@ export function decryptResponse(
   if (response.operator !== undefined && lowerHex(response.operator) !== lowerHex(operator))
     return refuse('responded in the name of another operator')
 
-  // There is one partial key (on the wire, a "partial sig") for each key generation.
+  // One partial key (on the wire, a "partial sig") per key generation. For generations [2, 0],
+  // `encryptedPartialSig` is for 2, the active one, and `otherPartialSigs` has the one for 0.
   const { otherPartialSigs = [] } = response
   const sentCount = 1 + otherPartialSigs.length
   const expectedCount = (request.generations ?? DEFAULT_GENERATIONS).length
@@ -67,20 +68,12 @@ export function decryptResponse(
     return refuse('sent a partial key that does not decrypt with the key of this request')
   }
 
-  // Go operators encrypt no hash of their response.
-  const { partial, responseHash } = activePartial
-  const isAuthenticated = responseHash !== undefined
-  if (isAuthenticated && !equalBytes(responseHash, hashResponse(request.stackId, response)))
-    return refuse('sent a response that was modified in transit')
+  const hashProblem = findHashProblem(request, response, activePartial, otherPartials)
+  if (hashProblem !== undefined) return refuse(hashProblem)
 
-  const usesGenerations = request.generations !== undefined
-  if (usesGenerations && !areBoundTo(responseHash, [activePartial, ...otherPartials]))
-    return refuse(
-      'sent a partial key that is not bound to its response, as key generations require',
-    )
-
-  // An authenticated response takes precedence over `request.environment`, which was read from the
-  // chain: the response is for this pod's own release, which may not be the newest.
+  // Go operators encrypt no hash, so the network could forge their environment and marks. Only for
+  // them is the chain's environment used: it is the newest release's, which may not be this pod's.
+  const isAuthenticated = activePartial.responseHash !== undefined
   const { encryptedEnv, publicEnv } = response
   const environment = isAuthenticated ? { encryptedEnv, publicEnv } : request.environment
   if (environment === undefined)
@@ -90,7 +83,7 @@ export function decryptResponse(
 
   return {
     operator,
-    partial,
+    partial: activePartial.partial,
     otherPartials: otherPartials.map((other) => other.partial),
     version: response.version,
     environment,
@@ -99,12 +92,22 @@ export function decryptResponse(
   }
 }
 
-/** Whether every partial key was encrypted together with this hash. */
-function areBoundTo(hash: Uint8Array | undefined, partials: readonly WrappedPartial[]): boolean {
-  if (hash === undefined) return false
-  return partials.every(
-    ({ responseHash }) => responseHash !== undefined && equalBytes(responseHash, hash),
-  )
+/** The hash is optional, unless the pod lists key generations: then every partial key needs it. */
+function findHashProblem(
+  request: QuorumRequest,
+  response: SecretsResponse,
+  active: WrappedPartial,
+  others: readonly WrappedPartial[],
+): string | undefined {
+  const hash = active.responseHash
+  if (hash !== undefined && !equalBytes(hash, hashResponse(request.stackId, response)))
+    return 'sent a response that was modified in transit'
+
+  const hasSameHash = ({ responseHash }: WrappedPartial): boolean =>
+    hash !== undefined && responseHash !== undefined && equalBytes(responseHash, hash)
+  if (request.generations !== undefined && ![active, ...others].every(hasSameHash))
+    return 'sent a partial key that is not bound to its response, as key generations require'
+  return undefined
 }
 
 /** Returns the response's receipt if it names this request's RSA key, and otherwise none. */

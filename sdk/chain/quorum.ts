@@ -40,25 +40,32 @@ export type QuorumQuery<T> = {
   onAlarm: (alarm: ProviderAlarm) => void
 }
 
-/** One distinct result, and the providers that returned it. */
-type Vote<T> = { result: QuorumResult<T>; providers: number[] }
-/** `votes` is by the result's canonical form. `winner` is the vote that has reached the quorum. */
-type Tally<T> = { votes: Map<string, Vote<T>>; faults: Fault[]; winner: Vote<T> | undefined }
+/** One provider's response, unless it is a fault such as a timeout. */
+type Vote<T> = Exclude<RpcResult<T | undefined>, { kind: 'fault' }>
+/** One distinct result, and the providers that voted for it. */
+type Candidate<T> = { result: QuorumResult<T>; providers: number[] }
+/** `candidates` is by the result's canonical form. `winner` has reached the quorum. */
+type Tally<T> = {
+  candidates: Map<string, Candidate<T>>
+  faults: Fault[]
+  winner: Candidate<T> | undefined
+}
 
 const ABSENT = 'absent'
 const PRUNED_HINT = 'Use RPC providers that keep old events.'
 
 /**
- * Resolves with the first result that k providers share; later contradictions still reach
- * `onAlarm`.
+ * Resolves with the first result that k providers share. With k = 2 and the responses A, A, B, it
+ * resolves at the second A, and B still raises an alarm. Without a quorum, it rejects once all
+ * providers have responded.
  */
 export function awaitQuorum<T>(query: QuorumQuery<T>): Promise<QuorumResult<T>> {
   const { responses, quorum, what } = query
-  const tally: Tally<T> = { votes: new Map(), faults: [], winner: undefined }
+  const tally: Tally<T> = { candidates: new Map(), faults: [], winner: undefined }
   let pending = responses.length
 
   return new Promise((resolve, reject) => {
-    const countVote = (response: RpcResult<T | undefined>, provider: number) => {
+    const onResponse = (response: RpcResult<T | undefined>, provider: number) => {
       pending--
       if (response.kind === 'fault') recordFault(query, tally, response.fault, provider)
       else {
@@ -67,11 +74,11 @@ export function awaitQuorum<T>(query: QuorumQuery<T>): Promise<QuorumResult<T>> 
       }
 
       const isQuorumMissed = pending === 0 && tally.winner === undefined
-      if (isQuorumMissed) reject(noQuorum(query, tally.votes, tally.faults))
+      if (isQuorumMissed) reject(explainMissedQuorum(query, tally))
     }
 
     responses.forEach((response, provider) => {
-      response.then((settled) => countVote(settled, provider)).catch(reject)
+      response.then((settled) => onResponse(settled, provider)).catch(reject)
     })
     if (responses.length === 0) reject(unavailable(what, quorum, 0, []))
   })
@@ -88,69 +95,72 @@ function recordFault<T>(
   if (fault.startsWith('serves chain')) onAlarm({ provider, what, kind: 'wrong-chain' })
 }
 
-/** @returns The result, if this response completes the quorum. */
+/** @returns The result, if this vote completes the quorum. */
 function recordVote<T>(
   query: QuorumQuery<T>,
   tally: Tally<T>,
-  response: Exclude<RpcResult<T | undefined>, { kind: 'fault' }>,
+  vote: Vote<T>,
   provider: number,
 ): QuorumResult<T> | undefined {
   const { quorum, what, onAlarm } = query
-  const [key, result] = readVote(response, query.canonical)
-  const vote = tally.votes.get(key) ?? { result, providers: [] }
-  vote.providers.push(provider)
-  tally.votes.set(key, vote)
+  const [canonicalForm, result] = readVote(vote, query.canonical)
+  const candidate = tally.candidates.get(canonicalForm) ?? { result, providers: [] }
+  candidate.providers.push(provider)
+  tally.candidates.set(canonicalForm, candidate)
 
-  // After the quorum is reached, a response can only raise an alarm.
+  // After the quorum is reached, a vote can only raise an alarm.
   if (tally.winner !== undefined) {
-    if (contradicts(query, vote, tally.winner)) onAlarm({ provider, what, kind: 'disagrees' })
+    if (contradicts(query, candidate, tally.winner)) onAlarm({ provider, what, kind: 'disagrees' })
     return undefined
   }
-  if (vote.providers.length < quorum) return undefined
+  if (candidate.providers.length < quorum) return undefined
 
-  // This response completes the quorum. Report the providers that have disagreed so far.
-  tally.winner = vote
-  for (const other of tally.votes.values()) {
-    if (!contradicts(query, other, vote)) continue
+  // This vote completes the quorum. Report the providers that have disagreed so far.
+  tally.winner = candidate
+  for (const other of tally.candidates.values()) {
+    if (!contradicts(query, other, candidate)) continue
     for (const outvoted of other.providers) onAlarm({ provider: outvoted, what, kind: 'disagrees' })
   }
   return result
 }
 
 function readVote<T>(
-  response: Exclude<RpcResult<T | undefined>, { kind: 'fault' }>,
+  vote: Vote<T>,
   canonical: (value: T) => string,
-): [string, QuorumResult<T>] {
-  if (response.kind === 'revert') return ['revert', { kind: 'revert' }]
-  if (response.value === undefined) return [ABSENT, { kind: ABSENT }]
-  return [`value:${canonical(response.value)}`, { kind: 'value', value: response.value }]
+): [canonicalForm: string, result: QuorumResult<T>] {
+  if (vote.kind === 'revert') return ['revert', { kind: 'revert' }]
+  if (vote.value === undefined) return [ABSENT, { kind: ABSENT }]
+  return [`value:${canonical(vote.value)}`, { kind: 'value', value: vote.value }]
 }
 
 /** A provider that lags behind lacks a block; that is no contradiction. */
-function contradicts<T>(query: QuorumQuery<T>, vote: Vote<T>, winner: Vote<T>): boolean {
-  const isAbsent = vote.result.kind === ABSENT || winner.result.kind === ABSENT
-  return vote !== winner && !isAbsent && !isExplainedByPruning(query, vote, winner)
+function contradicts<T>(
+  query: QuorumQuery<T>,
+  candidate: Candidate<T>,
+  winner: Candidate<T>,
+): boolean {
+  const isAbsent = candidate.result.kind === ABSENT || winner.result.kind === ABSENT
+  return candidate !== winner && !isAbsent && !isExplainedByPruning(query, candidate, winner)
 }
 
 function isExplainedByPruning<T>(
   { differsByPruning }: QuorumQuery<T>,
-  { result: own }: Vote<T>,
-  { result: others }: Vote<T>,
+  { result: own }: Candidate<T>,
+  { result: others }: Candidate<T>,
 ): boolean {
   if (own.kind !== 'value' || others.kind !== 'value') return false
   return differsByPruning?.(own.value, others.value) === true
 }
 
 /** Two distinct results, other than `absent`, are a disagreement. Otherwise too few responded. */
-function noQuorum<T>(
+function explainMissedQuorum<T>(
   query: QuorumQuery<T>,
-  votes: ReadonlyMap<string, Vote<T>>,
-  faults: readonly Fault[],
+  { candidates, faults }: Tally<T>,
 ): EigenxError {
   const { what, quorum } = query
-  const rivals = [...votes.values()].filter(({ result }) => result.kind !== ABSENT)
-  const hasPruned = rivals.some((vote) =>
-    rivals.some((other) => isExplainedByPruning(query, vote, other)),
+  const rivals = [...candidates.values()].filter(({ result }) => result.kind !== ABSENT)
+  const hasPruned = rivals.some((candidate) =>
+    rivals.some((other) => isExplainedByPruning(query, candidate, other)),
   )
   if (rivals.length > 1)
     return new EigenxError(
@@ -164,8 +174,11 @@ function noQuorum<T>(
       },
     )
 
-  const largestVote = Math.max(0, ...[...votes.values()].map((vote) => vote.providers.length))
-  return unavailable(what, quorum, largestVote, faults)
+  const mostVotes = Math.max(
+    0,
+    ...[...candidates.values()].map((candidate) => candidate.providers.length),
+  )
+  return unavailable(what, quorum, mostVotes, faults)
 }
 
 /** @param got - The largest number of equal responses. */
