@@ -1,6 +1,10 @@
 /**
  * Authorizes requests for a tenant's key, and computes this operator's partial decryptions.
  *
+ * A *tenant* is a contract with a threshold key of its own. Its *gateway* signs each request to
+ * decrypt a secret for a *reader*. Its *managers* are attested pods, which forward batches of
+ * requests in a session.
+ *
  * The checks are: this operator serves the tenant, the session (if any) is valid, the key share is
  * held, the tenant's contract names this key, the signer is the contract's gateway and no other
  * tenant's, the ephemeral key is a curve point, and the reader's RSA key is valid. Contract reads are
@@ -79,11 +83,9 @@ type TenantState = DelegationTenant & {
 }
 type ServedVersion = ReturnType<KeyService['at']>
 /** `isSealed`: the partial decryption is encrypted to the reader, even in a manager's session. */
-type AuthorizedRequest = { point: Uint8Array; recipient: RsaPublicKey; isSealed: boolean }
+type AuthorizedRequest = { point: Uint8Array; readerKey: RsaPublicKey; isSealed: boolean }
 /** The verdict on one request of a batch. */
 type Verdict = AuthorizedRequest | ErrorCode
-/** The partial decryptions that go to a session's manager together, under one proof. */
-type ManagerBatch = { points: Uint8Array[]; partials: Uint8Array[] }
 
 export type Delegations = ReturnType<typeof createDelegations>
 
@@ -98,34 +100,34 @@ export function createDelegations({ operator, tenants, decision, now }: Delegati
   const managers = tenants.flatMap((tenant) => tenant.managers)
   const sessions = createSessions(managers, decision, now)
   const readContract = cacheBriefly(now, (tenant: DelegationTenant) => tenant.read())
-  const requireOwnGateway = createOwnGatewayCheck(tenantStates, readContract)
+  const refuseSharedGateway = createOwnGatewayCheck(tenantStates, readContract)
 
   /**
-   * @param body - The raw request, to which a session's response is bound as associated data.
+   * @param body - The batch as received, to which a session's response is bound as associated data.
    * @throws EigenxError for a failure that affects the whole batch
    */
-  const respond = async (request: DelegateRequest, body: Uint8Array) => {
-    const tenant = findTenant(tenantStates, request)
-    // Only a tenant's managers, which are attested pods, have sessions.
+  const respond = async (batch: DelegateRequest, body: Uint8Array) => {
+    const tenant = findTenant(tenantStates, batch)
     const session =
-      request.session === undefined
+      batch.session === undefined
         ? undefined
-        : await sessions.authenticate(request.session, tenant.managers)
+        : await sessions.authenticate(batch.session, tenant.managers)
     const waitMs = tenant.limiter.wait(quotaOf(session), now())
     if (waitMs > 0) throw rateLimited(waitMs)
 
-    const { publicKey, gateway } = await readContract(tenant)
-    const key = tenant.keys.at(request.version ?? ACTIVE_VERSION)
-    // A tenant's `mpk` is a secp256k1 point, padded with zeros.
-    if (publicKey !== toHex(key.output.mpk.subarray(0, POINT_BYTES)))
+    const { publicKey: keyInContract, gateway } = await readContract(tenant)
+    const key = tenant.keys.at(batch.version ?? ACTIVE_VERSION)
+    // `mpk` is the public key. A tenant's is a secp256k1 point, padded with zeros.
+    const servedKey = toHex(key.output.mpk.subarray(0, POINT_BYTES))
+    if (keyInContract !== servedKey)
       throw refused('key', 'The contract names another key, or is changing it.')
-    await requireOwnGateway(tenant, gateway)
+    await refuseSharedGateway(tenant, gateway)
 
-    const verdicts = await authorizeEach(request, { tenant, gateway, session }, now)
+    const verdicts = await authorizeEach(batch, { tenant, gateway, session }, now)
     const response = await buildResponse(verdicts, { operator, key, session }, body)
     return {
       response,
-      audited: auditEach(request, response, tenant.seen),
+      audited: auditEach(batch, response, tenant.seen),
       manager: session?.app,
       isGranted: response.answers.some(({ error }) => !error),
     }
@@ -169,13 +171,15 @@ async function authorizeEach(
     const verdict = await verifyAuthorization(signed, signerOf(signed), gateway).catch(
       refusalCodeOrRethrow,
     )
-    const isAuthorized = !isRefusal(verdict)
 
-    // A tenant is also charged for invalid requests that its managers forward.
-    const isChargeable = session !== undefined || isAuthorized
-    const isOverQuota = isChargeable && limiter.wait(quota, now()) > 0
-    if (isChargeable && !isOverQuota) limiter.take(quota, costPerSecretMs, now())
-    verdicts.push(isOverQuota ? 'RATE_LIMITED' : verdict)
+    // Anyone can send invalid requests, so they cost the tenant only if its manager forwards them.
+    const isFree = isRefusal(verdict) && session === undefined
+    if (isFree) verdicts.push(verdict)
+    else if (limiter.wait(quota, now()) > 0) verdicts.push('RATE_LIMITED')
+    else {
+      limiter.take(quota, costPerSecretMs, now())
+      verdicts.push(verdict)
+    }
 
     // Yield, so that key requests wait for one signature check and not for the whole batch.
     await setImmediate()
@@ -183,7 +187,7 @@ async function authorizeEach(
   return verdicts
 }
 
-/** Each partial decryption is sealed to its reader, or joins the batch for the session's manager. */
+/** Each partial decryption is sealed to its reader, or goes to the manager under a joint proof. */
 async function buildResponse(
   verdicts: readonly Verdict[],
   {
@@ -194,33 +198,33 @@ async function buildResponse(
   body: Uint8Array,
 ): Promise<DelegateResponse> {
   const publicShare = publicShareOf(publicSharesOf(key.output), operator)
-  const sealToReader = ({ point, recipient }: AuthorizedRequest) => {
+  const sealToReader = ({ point, readerKey }: AuthorizedRequest) => {
     const partial = key.delegatePoint(point)
     const proof = key.proveDelegated([point], [partial], publicShare)
     const plaintext = sealedPartial.encode({ operator, ephemeral: point, partial, proof })
-    return { sealed: toHex(encryptOaep(recipient, plaintext)) }
+    return { sealed: toHex(encryptOaep(readerKey, plaintext)) }
   }
 
   const answers: DelegateResponse['answers'] = []
-  const batch: ManagerBatch = { points: [], partials: [] }
+  const forManager: { points: Uint8Array[]; partials: Uint8Array[] } = { points: [], partials: [] }
   for (const verdict of verdicts) {
     if (isRefusal(verdict)) answers.push({ error: verdict })
     else if (verdict.isSealed || session === undefined) answers.push(sealToReader(verdict))
     else {
-      // An empty answer stands for the next entry of the batch.
+      // An empty answer stands for the next entry of `forManager`.
       answers.push({})
-      batch.points.push(verdict.point)
-      batch.partials.push(key.delegatePoint(verdict.point))
+      forManager.points.push(verdict.point)
+      forManager.partials.push(key.delegatePoint(verdict.point))
     }
     await setImmediate()
   }
 
   const response: DelegateResponse = { operator, version: key.version, answers }
-  if (session !== undefined && batch.points.length > 0) {
-    const proof = key.proveDelegated(batch.points, batch.partials, publicShare)
+  if (session !== undefined && forManager.points.length > 0) {
+    const proof = key.proveDelegated(forManager.points, forManager.partials, publicShare)
     const nonce = randomBytes(12)
     const cipher = gcm(session.key, nonce, sha256(body))
-    const ciphertext = cipher.encrypt(concatBytes(...batch.partials, proof))
+    const ciphertext = cipher.encrypt(concatBytes(...forManager.partials, proof))
     response.batch = toHex(concatBytes(nonce, ciphertext))
   }
   return response
@@ -259,7 +263,7 @@ async function verifyAuthorization(
   parseDelegationPoint(point)
   const isSealed = targetPubKey.startsWith(SEALED_PREFIX)
   const target = isSealed ? targetPubKey.slice(SEALED_PREFIX.length) : targetPubKey
-  return { point, recipient: parseRsaPublicKeyDer(parseHex(target) ?? new Uint8Array()), isSealed }
+  return { point, readerKey: parseRsaPublicKeyDer(parseHex(target) ?? new Uint8Array()), isSealed }
 }
 
 const isRefusal = (verdict: Verdict): verdict is ErrorCode => typeof verdict === 'string'

@@ -93,66 +93,56 @@ async function runChecks(
   config: KmsConfig,
   keys: OperatorKeys,
 ): Promise<ChecklistItem[]> {
-  const rpc = await attempt('a quorum of RPC providers responds', () => deps.reader.latestBlock())
-  if (!rpc.done) return [rpc, ...checkProviders(deps.reader, config)]
+  const { reader } = deps
+  const rpc = await attempt('a quorum of RPC providers responds', () => reader.latestBlock())
+  if (!rpc.done) return [rpc, ...checkProviders(reader, config)]
   const supported = await attempt('the chain can host the epoch log', () =>
-    requireSupportedChain(deps.reader),
+    requireSupportedChain(reader),
   )
   if (!supported.done) return [rpc, supported]
 
-  const epochLog = await checkEpochLog(deps.reader, config)
+  const logDeployed = await checkEpochLog(reader, config)
   const isAvsUnset = BigInt(config.contracts.avs) === 0n
-  if (isAvsUnset) return [rpc, epochLog, NO_AVS]
-  const finalityProblems = await checkFinalState(deps.reader, config)
-  if (finalityProblems.length > 0) return [rpc, epochLog, ...finalityProblems]
+  if (isAvsUnset) return [rpc, logDeployed, NO_AVS]
+  const finalityProblems = await checkFinalState(reader, config)
+  if (finalityProblems.length > 0) return [rpc, logDeployed, ...finalityProblems]
 
   const operatorSet = await deps.membership
     .current()
     .catch(refusalAsNothing('OPERATOR_SET_INVALID'))
   const wrongKey = findWrongSigningKey(operatorSet, { ...keys, address: config.operator.address })
   if (wrongKey !== undefined)
-    return [rpc, epochLog, { done: false, text: wrongKey, next: USE_REGISTERED_KEY }]
+    return [rpc, logDeployed, { done: false, text: wrongKey, next: USE_REGISTERED_KEY }]
 
-  const registeredUrl = await checkRegisteredUrl(deps.reader, config, operatorSet)
+  const registeredUrl = await checkRegisteredUrl(reader, config, operatorSet)
   const running = await checkRunning(deps, config, keys)
   const { keyAvailability, operation, report } = await checkService(deps, config)
-  const epochLogProblems = epochLog.done ? await checkLogReading(deps, config, report) : []
-  const blockHeaders = await checkHeaders(deps.reader, config)
-  if (epochLogProblems.length > 0) {
-    const providers = checkProviders(deps.reader, config)
+  const logReadProblems = logDeployed.done ? await checkLogReading(deps, config, report) : []
+  const blockHeaders = await checkHeaders(reader, config)
+  if (logReadProblems.length > 0) {
+    const providers = checkProviders(reader, config)
     return [
       rpc,
-      epochLog,
+      logDeployed,
       ...registeredUrl,
-      ...epochLogProblems,
+      ...logReadProblems,
       ...blockHeaders,
       ...providers,
       running,
     ]
   }
 
-  // While too few members hold a key, no share of it can be confirmed, so `checkJoin` would
-  // wrongly report this operator's share as missing.
-  const joinSteps = await checkJoin(deps, keys, {
-    withShares: !keyAvailability.some(hasFailed),
-    publicUrl: config.listen.publicUrl,
-  })
-  const members = await readMembers(deps, await deps.reader.latestBlock())
-  const isRegistered = members.includes(keys.signer.operator)
-  // "Register" is the wrong advice if that is under way, or needs a key that is not here.
-  const joining = joinSteps.map((step) =>
-    step.next === REGISTER ? { ...step, next: adviseOnRegistration(keys, isRegistered) } : step,
-  )
-
-  const balance = await checkBalance(config, keys, members.length)
-  const { first: clockAndProviders, last: otherDependencies } = await checkDependencies(
-    deps.reader,
+  const { joining, memberCount, isRegistered } = await checkMembership(
+    deps,
     config,
-    report,
+    keys,
+    keyAvailability,
   )
-  const appRegistry = await checkAppRegistry(deps.reader, config)
+  const balance = await checkBalance(config, keys, memberCount)
+  const { clockAndProviders, otherDependencies } = await checkDependencies(reader, config, report)
+  const appRegistry = await checkAppRegistry(reader, config)
   const allowlist = isRegistered ? [] : await checkAllowlist(deps, keys.signer.operator)
-  const chainHistory = await checkHistory(deps.reader, config)
+  const chainHistory = await checkHistory(reader, config)
   const collateral = await checkCollateral(config)
 
   // The first failure in this list becomes the user's next step, so causes precede their effects.
@@ -160,7 +150,7 @@ async function runChecks(
     rpc,
     ...registeredUrl,
     ...clockAndProviders,
-    epochLog,
+    logDeployed,
     ...appRegistry,
     ...chainHistory,
     ...blockHeaders,
@@ -173,6 +163,29 @@ async function runChecks(
     ...collateral,
     ...otherDependencies,
   ]
+}
+
+/** `joining` has the steps from this operator's registration to its first share. */
+async function checkMembership(
+  deps: OrderDeps & { reader: ChainReader },
+  config: KmsConfig,
+  keys: OperatorKeys,
+  keyAvailability: readonly ChecklistItem[],
+): Promise<{ joining: ChecklistItem[]; memberCount: number; isRegistered: boolean }> {
+  // While too few members hold a key, no share of it can be confirmed, so `checkJoin` would
+  // wrongly report this operator's share as missing.
+  const joinSteps = await checkJoin(deps, keys, {
+    withShares: !keyAvailability.some(hasFailed),
+    publicUrl: config.listen.publicUrl,
+  })
+  const members = await readMembers(deps, await deps.reader.latestBlock())
+  const isRegistered = members.includes(keys.signer.operator)
+
+  // "Register" is the wrong advice if that is under way, or needs a key that is not here.
+  const joining = joinSteps.map((step) =>
+    step.next === REGISTER ? { ...step, next: adviseOnRegistration(keys, isRegistered) } : step,
+  )
+  return { joining, memberCount: members.length, isRegistered }
 }
 
 async function checkEpochLog(reader: ChainReader, config: KmsConfig): Promise<ChecklistItem> {

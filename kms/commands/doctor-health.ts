@@ -57,13 +57,13 @@ export async function checkRegisteredUrl(
 /**
  * Merges what the running process reports with what this command observes, because the process may
  * be down, of an earlier version, or started with other providers.
- * @returns `first`: the checks whose failure would explain failures of the setup steps.
+ * @returns `clockAndProviders`: the checks whose failure would explain failures of the setup steps.
  */
 export async function checkDependencies(
   reader: Reader,
   config: KmsConfig,
   report: StatusReport | undefined,
-): Promise<{ first: ChecklistItem[]; last: ChecklistItem[] }> {
+): Promise<{ clockAndProviders: ChecklistItem[]; otherDependencies: ChecklistItem[] }> {
   const block = await reader.latestBlock().catch(refusalAsNothing())
   const now = Date.now() / 1000
   const seen = [
@@ -81,8 +81,8 @@ export async function checkDependencies(
   const all = [...states.values()]
   const isCause = ({ kind, platform }: Dependency) => !platform && ['clock', 'rpc'].includes(kind)
   return {
-    first: all.filter(isCause).map(stepOf),
-    last: [...all.filter((one) => !isCause(one)).map(stepOf), ...checkProxy(report)],
+    clockAndProviders: all.filter(isCause).map(stepOf),
+    otherDependencies: [...all.filter((one) => !isCause(one)).map(stepOf), ...checkProxy(report)],
   }
 }
 

@@ -88,30 +88,8 @@ export async function openKey(
     replicaStore,
   )
 
-  // The node needs `attestation` to verify peers. In turn, this operator's own evidence names the
-  // node's encryption key, so `ownKey` must not be called until the node is open.
-  const attestation = createAttestation(deps, domain, {
-    ownKey: async () =>
-      parseEncryptionKey((await node.handler.encryptionKey()) ?? new Uint8Array()),
-    fetch: transport.fetchEvidence,
-    warn: (message) => logger.warn({ event: 'operator-attestation' }, message),
-  })
-  const { reader, poster, pace } = deps
-  const node = await openNode(deps, tenant, {
-    domain,
-    store,
-    replicaStore,
-    peerClient,
-    attestation,
-    epochLog: watchEpochLog(createEpochLogPort({ reader, poster, pace, ...domain })),
-    checkpoints: createCheckpointPort(reader, domain, transport.fetchCheckpoint),
-    report,
-  })
-
-  // Attest now, so that a misconfigured agent is reported before a peer first requests evidence.
-  attestation.evidenceOf(signer.operator).catch((error: unknown) => {
-    logger.warn(errorFields(error), 'no evidence of this machine')
-  })
+  const parts = { domain, store, replicaStore, transport, peerClient, logger, report }
+  const { node, attestation } = await openNode(deps, tenant, parts, watchEpochLog)
 
   const backups = await startBackups({
     store,
@@ -122,6 +100,7 @@ export async function openKey(
   })
   deps.cleanup.add(backups.stop)
 
+  // `keyRing` returns the shares, so callers get only what is computed from it.
   const { keyRing, ...nodeWithoutShares } = node
   return {
     domain,
@@ -143,27 +122,43 @@ export async function openKey(
 type NodeParts = Pick<EpochDeps, 'domain' | 'store' | 'report'> & {
   replicaStore: SharedStore | undefined
   peerClient: EpochDeps['peers']
-  attestation: ReturnType<typeof createOperatorEvidence>
-  epochLog: EpochLogPort
-  checkpoints: ReturnType<typeof createCheckpointPort>
+  transport: ReturnType<typeof createPeerTransport>
+  logger: Log
 }
 
-function openNode(deps: KeyDeps, tenant: TenantConfig | undefined, parts: NodeParts) {
-  const { config, membership, signer, pause, now } = deps
+/** Opens the node together with its attestation, because each needs the other. */
+async function openNode(
+  deps: KeyDeps,
+  tenant: TenantConfig | undefined,
+  { domain, store, replicaStore, transport, peerClient, logger, report }: NodeParts,
+  watchEpochLog: (port: EpochLogPort) => EpochLogPort,
+) {
+  const { config, membership, signer, pause, reader, poster, pace, now } = deps
+  // The node needs `attestation` to verify peers. In turn, this operator's own evidence names the
+  // node's encryption key, so `ownKey` must not be called until the node is open.
+  const attestation = createAttestation(deps, domain, {
+    ownKey: async () =>
+      parseEncryptionKey((await node.handler.encryptionKey()) ?? new Uint8Array()),
+    fetch: transport.fetchEvidence,
+    warn: (message) => logger.warn({ event: 'operator-attestation' }, message),
+  })
+
+  const epochLog = watchEpochLog(createEpochLogPort({ reader, poster, pace, ...domain }))
+  const checkpoints = createCheckpointPort(reader, domain, transport.fetchCheckpoint)
   const masterPublicKey = tenant ? undefined : parseHex(config.epoch.masterPublicKey ?? '', 96)
   const ports: EpochDeps = {
-    domain: parts.domain,
-    peerAttestation: parts.attestation,
-    store: parts.store,
-    log: parts.epochLog,
-    checkpoints: { ...parts.checkpoints, masterPublicKey },
+    domain,
+    peerAttestation: attestation,
+    store,
+    log: epochLog,
+    checkpoints: { ...checkpoints, masterPublicKey },
     membership,
-    peers: parts.peerClient,
+    peers: peerClient,
     signer,
     clock: now,
     rng: randomBytes,
     pause,
-    report: parts.report,
+    report,
     // The EpochLog is walked back from its head, so there is no range to narrow.
     fromBlock: 0n,
   }
@@ -175,8 +170,16 @@ function openNode(deps: KeyDeps, tenant: TenantConfig | undefined, parts: NodePa
     },
   }
 
-  if (parts.replicaStore === undefined) return openEpochNode(ports, options)
-  return openReplica({ ...ports, store: parts.replicaStore }, options)
+  const node =
+    replicaStore === undefined
+      ? await openEpochNode(ports, options)
+      : await openReplica({ ...ports, store: replicaStore }, options)
+
+  // Attest now, so that a misconfigured agent is reported before a peer first requests evidence.
+  attestation.evidenceOf(signer.operator).catch((error: unknown) => {
+    logger.warn(errorFields(error), 'no evidence of this machine')
+  })
+  return { node, attestation }
 }
 
 type EvidenceInput = Parameters<typeof createOperatorEvidence>[0]

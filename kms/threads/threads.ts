@@ -92,26 +92,17 @@ type Thread = {
   /** A retired worker exits when its requests have finished. */
   state: 'starting' | 'ready' | 'retired'
   openCalls: number
+  /** By call id, what frees its quota slots. Kept here, because a worker may exit during a call. */
+  quotaReleases: Map<number, () => void>
 }
 
 export type Threads = ReturnType<typeof createThreads>
 
 export function createThreads(input: ThreadsInput) {
-  const { config, seen: seenCrls, log, now, file = FILE } = input
+  const { config, now } = input
   const { threads: poolSize = usefulThreads(config.limits.secrets.concurrent) } = config.limits
   const reader = coalesceBlockReads(input.reader, now)
-
   const threads = new Set<Thread>()
-  /** By call id, what frees its quota slots. Kept here, because a worker may exit during a call. */
-  const quotaReleases = new Map<number, () => void>()
-  let lastCallId = 0
-  let lastStartMs = Number.NEGATIVE_INFINITY
-  let inProgress = 0
-
-  const readyThreads = () => [...threads].filter(({ state }) => state === 'ready')
-  const broadcastCrls = (...lists: readonly SeenCrl[]) => {
-    for (const thread of readyThreads()) sendCrls(thread, lists)
-  }
 
   const retire = () => {
     for (const thread of threads) {
@@ -121,46 +112,20 @@ export function createThreads(input: ThreadsInput) {
   }
   const idleTimer = setTimeout(retire, IDLE_MS).unref()
 
-  const startWorker = (deps: SecretsDeps) => {
-    const worker = spawnWorker(file, config)
-    const main: MainThreadApi = {
-      ...reader,
-      ...forwardedCalls(deps),
-      shareCrl: (list) => {
-        seenCrls.learn(list)
-        broadcastCrls(list)
-      },
-      takeQuota: async (callId, holders) => {
-        const release = await deps.decision.quota?.(holders)
-        if (release !== undefined) quotaReleases.set(callId, release)
-      },
-      ready: () => {
-        // A worker that was retired while it started stays retired.
-        if (thread.state === 'starting') thread.state = 'ready'
-        log.info({ event: 'thread', threads: threads.size }, 'worker thread ready')
-        sendCrls(thread, seenCrls.all())
-      },
-    }
-
-    const api = connect<WorkerApi, MainThreadApi>(worker, main)
-    const thread: Thread = { worker, api, state: 'starting', openCalls: 0 }
-    threads.add(thread)
-    worker.on('error', (error) => log.error(errorFields(error), 'a worker thread failed'))
-    worker.once('exit', () => threads.delete(thread))
-  }
-
+  let lastStartMs = Number.NEGATIVE_INFINITY
   const fillPool = (deps: SecretsDeps) => {
     if (now() - lastStartMs < RESTART_MS) return
     lastStartMs = now()
-    while (threads.size < poolSize) startWorker(deps)
+    while (threads.size < poolSize) addThread(threads, input, reader, deps)
   }
 
+  let lastCallId = 0
   /**
    * `isGone` is dropped, because a function cannot be sent to another thread.
    * @returns `undefined` if the main thread must handle the request.
    */
   const handleInWorker = async (c: RequestContext, { isGone: _, ...admitted }: AdmittedRequest) => {
-    const thread = leastBusy(readyThreads())
+    const thread = leastBusy(readyThreads(threads))
     if (thread === undefined) return undefined
 
     const requestId = c.get('requestId')
@@ -173,35 +138,73 @@ export function createThreads(input: ThreadsInput) {
       // The worker failed, so the main thread handles the request.
       return undefined
     } finally {
-      quotaReleases.get(callId)?.()
-      quotaReleases.delete(callId)
+      thread.quotaReleases.get(callId)?.()
+      thread.quotaReleases.delete(callId)
       thread.openCalls--
       endIfRetiredAndIdle(thread)
     }
   }
 
-  return {
-    broadcastCrls,
-    refresh: () => Promise.allSettled(readyThreads().map(({ api }) => api.refresh())),
-    retire,
-    handler: (deps: SecretsDeps): RouteHandler<RequestContext> => {
-      const handleInMainThread = secretsHandler(deps)
-      return async (c, admitted) => {
-        inProgress++
-        if (inProgress >= MIN_CONCURRENT_REQUESTS) {
-          // The load continues, so postpone the workers' retirement.
-          idleTimer.refresh()
-          fillPool(deps)
-        }
-        try {
-          return (await handleInWorker(c, admitted)) ?? (await handleInMainThread(c, admitted))
-        } finally {
-          inProgress--
-        }
+  let concurrentRequests = 0
+  const handler = (deps: SecretsDeps): RouteHandler<RequestContext> => {
+    const handleInMainThread = secretsHandler(deps)
+    return async (c, admitted) => {
+      concurrentRequests++
+      if (concurrentRequests >= MIN_CONCURRENT_REQUESTS) {
+        // The load continues, so postpone the workers' retirement.
+        idleTimer.refresh()
+        fillPool(deps)
       }
-    },
+      try {
+        return (await handleInWorker(c, admitted)) ?? (await handleInMainThread(c, admitted))
+      } finally {
+        concurrentRequests--
+      }
+    }
+  }
+
+  return {
+    broadcastCrls: (...lists: readonly SeenCrl[]) => broadcastCrls(threads, lists),
+    refresh: () => Promise.allSettled(readyThreads(threads).map(({ api }) => api.refresh())),
+    retire,
+    handler,
     close: () => Promise.all([...threads].map(({ worker }) => worker.terminate())),
   }
+}
+
+/** Starts a worker, and serves its calls to the main thread. It is in `threads` until it exits. */
+function addThread(
+  threads: Set<Thread>,
+  { config, seen: seenCrls, log, file = FILE }: ThreadsInput,
+  reader: ReturnType<typeof coalesceBlockReads>,
+  deps: SecretsDeps,
+): void {
+  const worker = spawnWorker(file, config)
+  // The worker's calls arrive as messages, so `thread` below exists by then.
+  const main: MainThreadApi = {
+    ...reader,
+    ...forwardedCalls(deps),
+    shareCrl: (list) => {
+      seenCrls.learn(list)
+      broadcastCrls(threads, [list])
+    },
+    takeQuota: async (callId, holders) => {
+      const release = await deps.decision.quota?.(holders)
+      if (release !== undefined) thread.quotaReleases.set(callId, release)
+    },
+    ready: () => {
+      // A worker that was retired while it started stays retired.
+      if (thread.state === 'starting') thread.state = 'ready'
+      log.info({ event: 'thread', threads: threads.size }, 'worker thread ready')
+      sendCrls(thread, seenCrls.all())
+    },
+  }
+
+  const api = connect<WorkerApi, MainThreadApi>(worker, main)
+  const thread: Thread = { worker, api, state: 'starting', openCalls: 0, quotaReleases: new Map() }
+  threads.add(thread)
+  worker.on('error', (error) => log.error(errorFields(error), 'a worker thread failed'))
+  worker.once('exit', () => threads.delete(thread))
 }
 
 function spawnWorker(file: URL, config: KmsConfig): Worker {
@@ -229,8 +232,15 @@ function forwardedCalls(
   }
 }
 
+const readyThreads = (threads: ReadonlySet<Thread>): Thread[] =>
+  [...threads].filter(({ state }) => state === 'ready')
+
 const leastBusy = (threads: readonly Thread[]): Thread | undefined =>
   threads.toSorted((a, b) => a.openCalls - b.openCalls)[0]
+
+function broadcastCrls(threads: ReadonlySet<Thread>, lists: readonly SeenCrl[]): void {
+  for (const thread of readyThreads(threads)) sendCrls(thread, lists)
+}
 
 function sendCrls({ api }: Thread, lists: readonly SeenCrl[]): void {
   // A worker may exit while the message is on its way.
