@@ -11,7 +11,7 @@ import type { JsonObject } from '../json.ts'
 import type { STAGES } from '../read/eigenx-data.ts'
 import type { Finding } from '../types.ts'
 import { planCapabilities } from './capabilities.ts'
-import { type Environment, makeEnvironment } from './environment.ts'
+import { type Command, type Environment, makeEnvironment } from './environment.ts'
 import { expandReferences } from './expansion.ts'
 import { MAX_POLICY_LINE } from './limits.ts'
 import type { Manifest } from './pod.ts'
@@ -94,10 +94,10 @@ export function makeContainer(
   // The manifest repeats (restates) the image's variables that a Service's address would replace.
   const deployedEnv = [...(container.env ?? []), ...restated]
 
-  const args = makeArgs(container, environment.expand, config)
+  const command = makeCommand(container, environment.expand, config)
+  const { args } = command
   if (args.length === 0 && !image.isRefused) refuse('no-command', `${name}.command`)
-  // After `makeArgs`: `environment` has now seen which variables the command refers to.
-  const variableFields = describeVariables(environment, args)
+  const variableFields = describeVariables(environment, command)
   const exec = listExecCommands({ ...container, env: deployedEnv }, refuse)
   refuseNonText(name, [...args, ...exec.flat()], fixed, refuse)
 
@@ -168,15 +168,14 @@ function findUser(
 }
 
 /** The fields of policy_data about variables. */
-function describeVariables(environment: Environment, args: readonly string[]): JsonObject {
+function describeVariables(environment: Environment, command: Command): JsonObject {
   const { fixed, open, overridden } = environment
-  const bootValues = environment.bootValues(args)
-  const shapes = environment.otherShapes()
+  const { referenced, unreferenced } = environment.describeBootValues(command)
   return {
     env: [...fixed].map(([variable, value]) => `${variable}=${value}`),
     open_env: open,
-    ...(Object.keys(bootValues).length > 0 && { boot_values: bootValues }),
-    ...(Object.keys(shapes).length > 0 && { env_shapes: shapes }),
+    ...(Object.keys(referenced).length > 0 && { boot_values: referenced }),
+    ...(Object.keys(unreferenced).length > 0 && { env_shapes: unreferenced }),
     ...(overridden.length > 0 && { overridden_env: [...overridden] }),
   }
 }
@@ -248,18 +247,22 @@ function resolveImage(
 /**
  * A command in the manifest replaces both of the image's; arguments alone replace only its Cmd.
  * kubelet expands `$(NAME)` only in the manifest's command and arguments, never in the image's.
- * @returns An empty list if the command is unknown.
+ * @returns Empty `args` if the command is unknown.
  */
-function makeArgs(
+function makeCommand(
   container: PodContainer,
   expand: Environment['expand'],
   config: ImageConfig | undefined,
-): readonly string[] {
+): Command {
   const command = (container.command ?? []).map((word, at) => expand(word, `command[${at}]`))
   const written = (container.args ?? []).map((word, at) => expand(word, `args[${at}]`))
-  if (command.length > 0) return [...command, ...written]
-  if (config === undefined) return []
-  return ownCommand(written.length > 0 ? { ...config, cmd: written } : config)
+  const words = [...command, ...written]
+  const args = words.map(({ text }) => text)
+  const bootReferences = words.reduce((sum, word) => sum + word.bootReferences, 0)
+
+  if (command.length > 0) return { args, bootReferences }
+  if (config === undefined) return { args: [], bootReferences }
+  return { args: ownCommand(args.length > 0 ? { ...config, cmd: args } : config), bootReferences }
 }
 
 /** What an image runs if the manifest has neither `command` nor `args`. */

@@ -5,8 +5,8 @@
  * `third_party/forked/golang/expansion`; containerd's CRI plugin for PATH.
  *
  * A variable is either fixed (its text is known now) or a boot value (the cluster fills it at boot, so
- * the policy leaves it `open` and checks only its shape). A hole is a reference to a boot value, which
- * stays in the text: `http://$(POD_IP)` has one hole. `refuse` may record a problem and return.
+ * the policy leaves it `open` and checks only its shape). A *boot reference* is a `$(NAME)` that names a
+ * boot value, as in `http://$(POD_IP)`. It stays in the text. `refuse` may record a problem and return.
  * @module
  */
 
@@ -47,18 +47,18 @@ export type Environment = {
   /** The manifest's variables in which `${sealed.NAME}` was written without an escape. */
   templates: ReadonlyMap<string, Value>
   /** Expands one argument of the manifest's command. */
-  expand: (text: string, path: string) => string
-  /**
-   * The boot values that are referenced, each with the shape that the rules require of it.
-   * @param args - The whole command, with every result of `expand`.
-   */
-  bootValues: (args: readonly string[]) => Readonly<Record<string, BootShape>>
-  /** The shapes of the unreferenced boot values. Call it after the last `expand`. */
-  otherShapes: () => Readonly<Record<string, VariableShape>>
+  expand: (text: string, path: string) => Value
+  /** The shape that the rules require of each boot value, by whether a variable or the command refers to it. */
+  describeBootValues: (command: Command) => {
+    referenced: Readonly<Record<string, BootShape>>
+    unreferenced: Readonly<Record<string, VariableShape>>
+  }
 }
 
-/** `placeholders` counts the text's `${sealed.NAME}`. */
-type Value = { text: string; holes: number; placeholders: number }
+/** An expanded text, with the number of its boot references and of its `${sealed.NAME}`. */
+type Value = { text: string; bootReferences: number; placeholders: number }
+/** A container's whole command, after `expand`. */
+export type Command = { args: readonly string[]; bootReferences: number }
 type Variable = Value | ClusterValue
 
 const isBootValue = (variable: Variable): variable is ClusterValue => 'shape' in variable
@@ -66,7 +66,7 @@ const isBootValue = (variable: Variable): variable is ClusterValue => 'shape' in
 /** A value that kubelet does not expand. */
 const verbatim = (text: string): Value => ({
   text,
-  holes: 0,
+  bootReferences: 0,
   placeholders: countPlaceholders(text),
 })
 
@@ -89,33 +89,28 @@ export function makeEnvironment(
   const restated = findRestated(manifest, ofImage, ofManifest)
   const deployedNames = [...ofManifest.keys(), ...restated.map(({ name }) => name)]
 
-  const { fixed, open, templates, holesInVariables } = mergeVariables(ofImage, ofManifest, refuse)
+  const { fixed, open, templates, bootReferences } = mergeVariables(ofImage, ofManifest, refuse)
   if (!fixed.has('PATH') && !ofManifest.has('PATH')) fixed.set('PATH', DEFAULT_PATH)
 
-  // The boot values that holes refer to. Each later `expand` can add to them.
-  const { referenced } = expander
+  // `referenced` has the boot values that variables refer to. `expand` adds those of the command.
+  const { expand, referenced } = expander
   checkVariables(fixed, open, referenced, refuse)
 
-  // The caller expands the command word by word, then calls `bootValues`, which needs this total.
-  let holesInCommand = 0
   return {
     fixed,
     open: [...open.keys()].sort(),
     overridden: findOverridden(ofImage, deployedNames),
     restated,
     templates,
-    expand: (word, path) => {
-      const value = expander.expand(word, path)
-      holesInCommand += value.holes
-      return value.text
-    },
-    bootValues: (args) => {
-      checkBootReferences(args, fixed, referenced, holesInVariables + holesInCommand, refuse)
-      return Object.fromEntries(referenced)
-    },
-    otherShapes: () => {
+    expand,
+    describeBootValues: (command) => {
+      const expectedCount = bootReferences + command.bootReferences
+      checkBootReferences(command.args, fixed, referenced, expectedCount, refuse)
       const unreferenced = [...open].filter(([name]) => !referenced.has(name))
-      return Object.fromEntries(unreferenced.map(([name, { shape }]) => [name, shape]))
+      return {
+        referenced: Object.fromEntries(referenced),
+        unreferenced: Object.fromEntries(unreferenced.map(([name, { shape }]) => [name, shape])),
+      }
     },
   }
 }
@@ -182,7 +177,7 @@ function mergeVariables(
   const fixed = new Map(ofImage)
   const open = new Map<string, ClusterValue>()
   const templates = new Map<string, Value>()
-  let holesInVariables = 0
+  let bootReferences = 0
 
   for (const [name, variable] of ofManifest)
     if (isBootValue(variable)) {
@@ -190,11 +185,12 @@ function mergeVariables(
       open.set(name, variable)
     } else {
       fixed.set(name, variable.text)
-      holesInVariables += variable.holes
+      bootReferences += variable.bootReferences
       if (variable.placeholders > 0) templates.set(name, variable)
-      if (variable.holes > 0 && isSealed(variable.text)) refuse('sealed-at-boot', `env.${name}`)
+      if (variable.bootReferences > 0 && isSealed(variable.text))
+        refuse('sealed-at-boot', `env.${name}`)
     }
-  return { fixed, open, templates, holesInVariables }
+  return { fixed, open, templates, bootReferences }
 }
 
 function checkVariables(
@@ -214,12 +210,12 @@ function checkVariables(
     if (open.get(name)?.asReference !== shape) refuse('boot-value-ambiguous', `env.${name}`, name)
 }
 
-/** @param holes - How many references to boot values kubelet will expand. */
+/** @param expectedCount - How many boot references kubelet will expand. */
 function checkBootReferences(
   args: readonly string[],
   fixed: Environment['fixed'],
   referenced: ReadonlyMap<string, BootShape>,
-  holes: number,
+  expectedCount: number,
   refuse: Refuse,
 ): void {
   const namesIn = (text: string): string[] =>
@@ -228,7 +224,7 @@ function checkBootReferences(
 
   // The rules would also expand a reference that kubelet leaves unexpanded.
   const lines = [...fixed].map(([name, text]) => `${name}=${text}`)
-  if ([...args, ...lines].flatMap(namesIn).length > holes)
+  if ([...args, ...lines].flatMap(namesIn).length > expectedCount)
     refuse('boot-value-ambiguous', 'env', [...referenced.keys()].join(') or $('))
 }
 
@@ -248,23 +244,23 @@ function createExpander(
   }
 
   const expand = (written: string, path: string): Value => {
-    let holes = 0
+    let bootReferences = 0
     // `$$` is an escaped `$`, which begins no placeholder.
     let placeholders = countPlaceholders(written.replaceAll('$$', '\0'))
-    /** Also counts holes and placeholders. `undefined` leaves `$(NAME)` in the text. */
+    /** Also counts boot references and placeholders. `undefined` leaves `$(NAME)` in the text. */
     const lookUp = (name: string): string | undefined => {
       const variable = ofManifest.get(name)
       if (variable !== undefined && !isBootValue(variable)) {
         const isWholeVariable = path.startsWith('env.') && written === `$(${name})`
         if (isSealed(variable.text) && !isWholeVariable) refuse('sealed-in-text', path, name)
-        holes += variable.holes
+        bootReferences += variable.bootReferences
         placeholders += variable.placeholders
         return variable.text
       }
-      // A boot value becomes a hole if the rules can check its shape, and `REFERENCE` matches its name.
+      // A boot reference needs a shape that the rules can check, and a name that `REFERENCE` matches.
       if (variable?.asReference !== undefined && /^[\w.-]+$/.test(name)) {
         referenced.set(name, variable.asReference)
-        holes++
+        bootReferences++
       }
       // Only the cluster knows whether such a Service exists, and its address.
       else if (variable !== undefined || isServiceLink(manifest, name))
@@ -276,7 +272,7 @@ function createExpander(
     const text = room < 0 ? '' : expandReferences(written, lookUp, MAX_POLICY_LINE)
     if (text === undefined) refuse('line-too-long', path, MAX_POLICY_LINE)
     return text !== undefined && reserveText(text.length)
-      ? { text, holes, placeholders }
+      ? { text, bootReferences, placeholders }
       : verbatim('')
   }
   return { expand, reserveText, referenced }

@@ -26,9 +26,9 @@ export function findFilledVariables(
 ): FilledText[] {
   const { templates } = makeEnvironment(manifest, container, [], () => {})
   const filled = [...templates].filter(([, { text }]) => isTemplate(text))
-  return filled.map(([variable, { text, holes, placeholders }]) => {
+  return filled.map(([variable, { text, bootReferences, placeholders }]) => {
     const path = `${container.name}.env.${variable}`
-    if (holes > 0) refuse('placeholder-at-boot', path)
+    if (bootReferences > 0) refuse('placeholder-at-boot', path)
     // The guard would also fill one that was escaped, or that $(NAME) put together.
     if (countPlaceholders(text) !== placeholders) refuse('placeholder-ambiguous', path)
     for (const field of findReferences(container, variable))
