@@ -41,30 +41,40 @@ export const escapeDollars = (text: string): string =>
 
 export const mountId = (service: string, path: string): string => `${toLabel(service)}:${path}`
 
-/** @returns A reference, or a public text with a placeholder for each secret. */
+/**
+ * With the secret PASS, a value of the Compose file takes one of three forms in the manifest:
+ *
+ * - `${PASS}` becomes the reference `sealed.PASS`.
+ * - `db://me:${PASS}@db` becomes the public text `db://me:${sealed.PASS}@db`.
+ * - A text that cannot be public becomes a new secret, with a reference such as `sealed.WEB_DB_URL`.
+ */
 export function formatValue(reader: Reader, template: string, target: Target): string {
   checkPlaintext(reader, template, target)
 
   const soleSecret = findSoleSecret(reader, template)
   if (soleSecret !== undefined) {
-    checkSecret(reader, soleSecret, target, 'whole-value')
+    checkSecret(reader, soleSecret, target, 'alone')
     return formatReference(reader, soleSecret, target)
   }
 
-  const embedded = reader.secrets.listIn(template)
-  for (const secret of embedded) checkSecret(reader, secret, target, 'inside-text')
+  const secrets = reader.secrets.listIn(template)
+  if (secrets.length === 0) return formatPublicText(reader, template, target)
 
-  const place = describePlace(reader, target)
-  const withoutEmpty = dropEmptySecrets(reader, template, place)
-  // In a sealed file, the text around the secrets may be private too.
-  const mustStaySealed = embedded.length > 0 && isRecordedAsSealedFile(reader, target)
-  if (!mustStaySealed) {
-    if (canGuardFill(reader, withoutEmpty, target.kind))
-      return formatPublicText(reader, withoutEmpty, target)
-    // The user expects a public text, and is told why it is sealed instead.
-    reader.reportDifference('sealed-whole', place)
-  }
-  return sealWholeText(reader, withoutEmpty, target)
+  for (const secret of secrets) checkSecret(reader, secret, target, 'inside-text')
+  return formatTextWithSecrets(reader, dropEmptySecrets(reader, template, target), target)
+}
+
+function formatTextWithSecrets(reader: Reader, template: string, target: Target): string {
+  // A file that was sealed once stays sealed: the text around its secrets may be private too.
+  const wasSealed =
+    target.kind === 'file' && reader.findings.sealedFiles.has(mountId(reader.service, target.name))
+  if (wasSealed) return sealWholeText(reader, template, target)
+
+  if (canUsePlaceholders(reader, template, target.kind))
+    return formatPublicText(reader, template, target)
+
+  reader.reportDifference('sealed-whole', describePlace(reader, target))
+  return sealWholeText(reader, template, target)
 }
 
 /** Reports what cannot work in a pod: Docker's DNS address, or a hand-written placeholder. */
@@ -82,10 +92,7 @@ function findSoleSecret({ secrets }: Reader, template: string): Secret | undefin
   return used.length === 1 && textAroundSecrets === '' ? used[0] : undefined
 }
 
-/** The record covers both the earlier conversions and this one so far. */
-const isRecordedAsSealedFile = ({ findings, service }: Reader, { kind, name }: Target): boolean =>
-  kind === 'file' && findings.sealedFiles.has(mountId(service, name))
-
+/** For messages: `web:/etc/app.conf` or `web.DB_URL`. */
 const describePlace = (reader: Reader, { kind, name }: Target): string =>
   kind === 'file' ? `${reader.service}:${show(name)}` : reader.place(name)
 
@@ -94,7 +101,7 @@ function checkSecret(
   reader: Reader,
   secret: Secret,
   { node, name }: Target,
-  position: 'whole-value' | 'inside-text',
+  position: 'alone' | 'inside-text',
 ): void {
   const { project } = reader
   if (secret.value?.includes(MARK)) reader.refuse(node, `${show(secret.name)} has a NUL byte.`)
@@ -118,14 +125,16 @@ function formatReference(reader: Reader, secret: Secret, target: Target): string
   return `sealed.${reader.secrets.nameOf(secret)}`
 }
 
-/** The guard, which fills the placeholders inside the pod, fills in no empty value. */
-function dropEmptySecrets(reader: Reader, template: string, place: string): string {
+/** Removes the markers of empty secrets, because the guard refuses to fill in an empty value. */
+function dropEmptySecrets(reader: Reader, template: string, target: Target): string {
   const { secrets } = reader
+  const place = describePlace(reader, target)
   return secrets.render(template, (secret) => {
     if (secret.value !== '') return secrets.mark(secret)
     reader.reportDifference('empty-secret', `${show(secret.name)} in ${place}`)
-    // Yields '', and records for the lock file that the manifest depends on this variable.
-    return secrets.forDecision(secrets.mark(secret))
+    // Records for the lock file that the manifest depends on this secret's value.
+    secrets.forDecision(secrets.mark(secret))
+    return ''
   })
 }
 
@@ -163,8 +172,8 @@ function credentialKind(reader: Reader, { source }: Target): Difference {
 }
 
 /**
- * Lets a command without the Compose file rebuild the text.
- * @returns In turn, the length of a plain text and the origin of a secret.
+ * Says where the secrets are, so that a command without the Compose file can rebuild the text.
+ * @returns Text lengths and secrets in turn: `me:${PASS}@db` gives `[3, 'variable PASS of .env', 3]`.
  */
 function listParts({ secrets }: Reader, template: string): (string | number)[] {
   const used = secrets.listIn(template)
@@ -176,19 +185,19 @@ function listParts({ secrets }: Reader, template: string): (string | number)[] {
     .map((text, at) => (at % 2 === 0 ? text.length : (used[(at - 1) / 2]?.origin ?? '')))
 }
 
-/** Whether the guard would fill in each secret, and nothing else. */
-function canGuardFill({ secrets }: Reader, template: string, kind: Target['kind']): boolean {
+/** The guard fills in no value that could change the text around it, such as `p@ss` in a URL. */
+function canUsePlaceholders({ secrets }: Reader, template: string, kind: Target['kind']): boolean {
   const used = secrets.listIn(template)
   if (used.length === 0) return true
+
   const text = secrets.render(template, () => placeholderOf('NAME'))
-  const places = findPlaces(text, kind)
+  const looksLikeReference = isSealed(text)
+  const placeholders = findPlaces(text, kind)
+  if (looksLikeReference || placeholders.length !== used.length) return false
+
+  // The user's own `${sealed.` can be escaped in a variable, but not in a file.
   const placeholderStarts = text.split(PLACEHOLDER_START).length - 1
-  // A literal `${sealed.` is escaped in a variable, but not in a file.
-  const hasStrayPlaceholder = kind === 'file' && placeholderStarts !== used.length
-  return (
-    !isSealed(text) &&
-    places.length === used.length &&
-    !hasStrayPlaceholder &&
-    places.every((place, at) => fitsPlace(place, used[at]?.value ?? ''))
-  )
+  if (kind === 'file' && placeholderStarts !== used.length) return false
+
+  return placeholders.every((placeholder, at) => fitsPlace(placeholder, used[at]?.value ?? ''))
 }

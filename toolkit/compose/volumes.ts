@@ -9,6 +9,7 @@ import { type File, readDefinedFile, readLocalFile, readLocalFolder } from './fi
 import { addImageVolumesTo, type Layout, type ReadImage } from './image-volumes.ts'
 import { CLAIM_VOLUME, type Definitions, type Mount, readMounts } from './mounts.ts'
 import { PodVolumes, type VolumeMount } from './pod-volumes.ts'
+import type { Earlier } from './project.ts'
 import { type Reader, show } from './reader.ts'
 import { mountId } from './sealing.ts'
 import type { Service } from './services.ts'
@@ -19,6 +20,8 @@ type ServiceMounts = ReadonlyMap<string, readonly Mount[]>
 /** Each mount's folder of the persistent volume, if the mount holds data. */
 type Folders = Map<Mount, string | undefined>
 type Local = Extract<Mount['source'], { kind: 'local' }>
+/** `./db:/var/lib/db` is `writable-as-data`. `./conf:/etc/app` is only `writable`: see `CONFIGURATION`. */
+type Access = 'read-only' | 'writable' | 'writable-as-data'
 
 export type Storage = {
   volumeMounts: Map<Service, VolumeMount[]>
@@ -140,54 +143,64 @@ export const mountsClaim = ({ volumeMounts }: Storage, service: Service): boolea
   volumeMounts.get(service)?.some(({ name }) => name === CLAIM_VOLUME) === true
 
 /**
- * A local folder is either data, which gets a folder of the persistent volume, or configuration,
- * whose files are pinned in the manifest. Records the former for the lock file.
- * @returns The folder of the persistent volume, if the mount holds data.
+ * Also records for the lock file what a local folder holds.
+ * @returns The mount's folder of the persistent volume, such as `@local/data` for `./data`.
+ * `undefined` for a tmpfs, a file or a folder of configuration.
  */
 function assignFolder(reader: Reader, mount: Mount, all: readonly Mount[]): string | undefined {
   const { source, target } = mount
   if (source.kind === 'volume') return source.folder
   if (source.kind !== 'local') return undefined
   const entry = reader.project.entry(source.path)
-  if (entry.kind === 'file' || (entry.kind === 'unreadable' && !entry.isFolder)) return undefined
+  const isFile = entry.kind === 'file' || (entry.kind === 'unreadable' && !entry.isFolder)
+  if (isFile) return undefined
 
   const { earlier } = reader.project
-  const { defaultFolder, isWrittenAsData, canBeWritten } = summarizeMountsOf(source, all)
-  const earlierFolder = earlier?.dataFolderOf(source, defaultFolder)
-  const folder = earlierFolder ?? defaultFolder
+  const { defaultSubPath, access } = summarizeMountsOf(source, all)
+  const earlierSubPath = earlier?.dataFolderOf(source, defaultSubPath)
+  const wasData = earlierSubPath !== undefined
+  const mayHaveFiles =
+    entry.kind === 'unreadable' || (entry.kind === 'folder' && hasFiles(entry.names))
+  const kind = classifyLocalFolder(source, earlier, { access, wasData, mayHaveFiles })
+  if (kind === 'configuration') return undefined
 
-  // A local run fills a data folder with private files. So it turns into configuration only when
-  // nothing writes to it, and the command is `init` (`mayPublish`).
-  const staysData = earlierFolder !== undefined && (canBeWritten || !earlier?.mayPublish)
-  const isFilled = entry.kind === 'unreadable' || (entry.kind === 'folder' && hasFiles(entry.names))
-  const isConfiguration = isFilled && !isWrittenAsData && !staysData
-  if (isConfiguration) return undefined
-
-  // A pinned folder is empty in a checkout that lacks its private files. That does not make it data.
-  const lacksPrivateFiles =
-    !isWrittenAsData &&
-    earlier?.pinned?.has(source.id) &&
-    earlier.sealedFiles.some((id) => isBelow(id, source.id))
-  if (!lacksPrivateFiles && (canBeWritten || staysData)) {
-    reader.record(source, { kind: 'data' })
-    reader.findings.dataFolders.set(source.id, folder)
+  const subPath = earlierSubPath ?? defaultSubPath
+  reader.record(source, { kind })
+  if (kind === 'data') {
+    reader.findings.dataFolders.set(source.id, subPath)
     reader.findings.dataPaths.add(source.path)
-  } else {
-    // It is a folder of the volume only until it has files to pin.
-    reader.record(source, { kind: 'empty' })
   }
 
-  if (isFilled) reader.reportDifference('not-copied', source.written)
+  if (mayHaveFiles) reader.reportDifference('not-copied', source.written)
   if (entry.kind === 'missing' && LIKELY_FILE.test(target))
     reader.reportDifference('maybe-file', source.written)
-  return folder
+  return subPath
+}
+
+/** An `empty` folder is on the persistent volume, like `data`, but only until it has files to pin. */
+function classifyLocalFolder(
+  { id }: Local,
+  earlier: Earlier | undefined,
+  { access, wasData, mayHaveFiles }: { access: Access; wasData: boolean; mayHaveFiles: boolean },
+): 'data' | 'configuration' | 'empty' {
+  if (access === 'writable-as-data') return 'data'
+
+  // A local run leaves private files in a data folder. Only `init` (`mayPublish`) may pin them.
+  const mayBecomePublic = access === 'read-only' && earlier?.mayPublish
+  if (wasData && !mayBecomePublic) return 'data'
+  if (mayHaveFiles) return 'configuration'
+
+  // A fresh checkout lacks the sealed files of a configuration folder. That does not make it data.
+  const hadSealedFiles =
+    earlier?.pinned?.has(id) && earlier.sealedFiles.some((file) => isBelow(file, id))
+  return hadSealedFiles || access === 'read-only' ? 'empty' : 'data'
 }
 
 /** How all services together use a local folder. Its first mount names it in the volume. */
 function summarizeMountsOf(
   { path, folder }: Local,
   all: readonly Mount[],
-): { defaultFolder: string; isWrittenAsData: boolean; canBeWritten: boolean } {
+): { defaultSubPath: string; access: Access } {
   const mounts = all.filter(({ source }) => source.kind === 'local' && source.path === path)
   const writable = mounts.filter(({ isReadOnly }) => !isReadOnly)
   const hasWritableParentOrChild = all.some(
@@ -196,11 +209,11 @@ function summarizeMountsOf(
       !isReadOnly &&
       (isBelow(path, source.path) || isBelow(source.path, path)),
   )
-  return {
-    defaultFolder: (mounts[0]?.source as Local | undefined)?.folder ?? folder,
-    isWrittenAsData: writable.some(({ target }) => !CONFIGURATION.test(target)),
-    canBeWritten: writable.length > 0 || hasWritableParentOrChild,
-  }
+
+  let access: Access = 'read-only'
+  if (writable.some(({ target }) => !CONFIGURATION.test(target))) access = 'writable-as-data'
+  else if (writable.length > 0 || hasWritableParentOrChild) access = 'writable'
+  return { defaultSubPath: (mounts[0]?.source as Local | undefined)?.folder ?? folder, access }
 }
 
 /** The guest mounts nothing inside the persistent volume. A folder that nobody shares lasts there anyway. */
