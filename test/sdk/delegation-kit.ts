@@ -8,9 +8,10 @@ import { thresholdOf } from '../../sdk/crypto/bls.ts'
 const { Point } = secp256k1
 const { Fn } = Point
 
-export function shareAmong(n: number, secret: bigint) {
+/** @param seed - Another seed gives other shares of the same key, as a reshare does. */
+export function shareAmong(n: number, secret: bigint, seed = 7) {
   const threshold = thresholdOf(n)
-  const polynomial = [secret, ...Array.from({ length: threshold - 1 }, (_, i) => BigInt(i + 7))]
+  const polynomial = [secret, ...Array.from({ length: threshold - 1 }, (_, i) => BigInt(i + seed))]
   const operators = Array.from(
     { length: n },
     (_, i): Address => `0x${(i + 1).toString(16).padStart(2, '0').repeat(20)}`,

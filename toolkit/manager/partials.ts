@@ -33,6 +33,10 @@ export const OPERATOR_TIMEOUT_MS = 5_000
 const MAX_RESPONSE_BYTES = 256 * 1024
 const NONCE_BYTES = 12
 
+/** An honest operator's clock, or its view of the chain, can be behind the manager's. */
+const BEHIND = { code: 'KEY_NOT_READY', message: 'has not yet activated this key version' }
+export const isBehind = ({ code }: OperatorRefusal): boolean => code === BEHIND.code
+
 const hex = z.templateLiteral(['0x', z.string()])
 const code = z.custom<ErrorCode>(
   (text) => typeof text === 'string' && /^[A-Z][A-Z0-9_]{1,63}$/.test(text),
@@ -137,6 +141,9 @@ function verifyResponse(
 
   // Other operators have already completed every request, so no outcome is needed.
   if (batch.every(({ isDone }) => isDone)) return []
+
+  // Results of different key versions do not combine, neither here nor at a reader.
+  if (parsed.version < table.version) return refuseAll(batch, { operator, ...BEHIND })
 
   // The results for the manager arrive in one ciphertext, `parsed.batch`, with one proof for all.
   const items = batch.map(({ request }, i): Item => ({ request, ...parsed.answers[i] }))

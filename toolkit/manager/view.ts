@@ -7,7 +7,13 @@ import { findConfigError } from './config.ts'
 /** Operators serve the previous key version for much longer than this. */
 const VIEW_POLL_MS = 30_000
 
-export type TenantView = { operators: readonly OperatorEndpoint[]; table: KeyTable }
+export type TenantView = {
+  operators: readonly OperatorEndpoint[]
+  /** The public shares of the active key version. */
+  table: KeyTable
+  /** Those of the version before it. */
+  previousTable?: KeyTable | undefined
+}
 
 /** @throws EigenxError CONFIG_INVALID at once, if no poll could ever succeed */
 export const createTenantViewer: typeof createQuorumViewer = (config, options) => {
@@ -28,7 +34,7 @@ export function pollView(
   let lastGood: TenantView | undefined
 
   function poll(): Promise<TenantView> {
-    const polled = read().then(selectActiveTable)
+    const polled = read().then(selectTables)
     polled.then(
       (view) => {
         lastGood = view
@@ -49,8 +55,9 @@ export function pollView(
   return async () => lastGood ?? latestPoll
 }
 
-function selectActiveTable({ operators, tables, attestationTime }: QuorumView): TenantView {
+function selectTables({ operators, tables, attestationTime }: QuorumView): TenantView {
   const table = tables.find(({ version }) => version === attestationTime)
-  if (table !== undefined) return { operators, table }
+  const previousTable = tables.findLast(({ version }) => version < attestationTime)
+  if (table !== undefined) return { operators, table, previousTable }
   throw new EigenxError('KEY_NOT_READY', 'the operators have no key for this tenant', {})
 }

@@ -200,6 +200,7 @@ export async function createNoxWorld(secret = BigInt(nox.eccPrivateKey)) {
     nodes,
     liars,
     exchange,
+    sessions,
     delegator,
     app,
     account,
