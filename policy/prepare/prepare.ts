@@ -72,31 +72,17 @@ export function prepareRelease(input: PrepareInput): PreparedRelease {
 export function prepareWithManifest(
   input: ToolkitInput,
 ): PreparedRelease & Pick<Draft, 'manifest' | 'claim'> {
-  // `refuse` only collects, so that one error lists every field that has to change.
-  const { refuse, throwIfRefused } = createRefusalReport()
-  const parsed = parsePod(input.podYaml, input.workload, refuse)
-  const draft = draftRelease(parsed, input, refuse)
+  const { draft, policyRego } = compilePolicy(input)
   const { manifest, files, app } = draft
-
-  const policyRego = joinPolicy(EIGENX_RULES, draft.data)
-  if (longestLine(policyRego) > MAX_POLICY_LINE)
-    refuse('line-too-long', 'spec.containers', MAX_POLICY_LINE)
-  throwIfRefused(manifest.lineOf)
-  if (policyRego.length > MAX_POLICY)
-    throw inputTooLarge(
-      'config',
-      'policy.rego',
-      MAX_POLICY,
-      `the policy exceeds ${MAX_POLICY} characters`,
-    )
 
   const initdataToml = stringifyInitdata({
     algorithm: input.algorithm ?? 'sha384',
     data: { ...files, 'policy.rego': policyRego },
   })
   const fullForm = encodeInitdata(utf8ToBytes(initdataToml))
-  // Only a pod that may not fit AWS's user data, with its registry logins, gets the short form.
-  const isShort = needsShortForm(fullForm, files, input.estimateLogins?.(manifest))
+  // AWS limits a VM's user data, which holds both the initdata and the pod's registry logins.
+  const loginsSize = input.estimateLogins?.(manifest)
+  const isShort = needsShortForm(fullForm, files, loginsSize)
   const annotation = {
     name: INITDATA_ANNOTATION,
     value: isShort ? toShortForm(fullForm) : fullForm,
@@ -104,7 +90,7 @@ export function prepareWithManifest(
 
   // Parse the output again, so that the pin covers the initdata as an operator reads it.
   const { initdata, pins, verdict } = describeInitdata(utf8ToBytes(annotation.value))
-  // The CDH gets the keys of sealed values from the helper's key broker, on loopback.
+  // Sealed values are listed only if the guest asks the helper's key broker for their keys.
   const usesHelperBroker = brokerPort(files) !== undefined
 
   return {
@@ -125,6 +111,23 @@ export function prepareWithManifest(
       ...verdict.findings,
     ],
   }
+}
+
+function compilePolicy(input: ToolkitInput): { draft: Draft; policyRego: string } {
+  // `refuse` only collects, so that one error lists every field that has to change.
+  const { refuse, throwIfRefused } = createRefusalReport()
+  const parsed = parsePod(input.podYaml, input.workload, refuse)
+  const draft = draftRelease(parsed, input, refuse)
+  const policyRego = joinPolicy(EIGENX_RULES, draft.data)
+  if (longestLine(policyRego) > MAX_POLICY_LINE)
+    refuse('line-too-long', 'spec.containers', MAX_POLICY_LINE)
+  throwIfRefused(draft.manifest.lineOf)
+
+  if (policyRego.length > MAX_POLICY) {
+    const message = `the policy exceeds ${MAX_POLICY} characters`
+    throw inputTooLarge('config', 'policy.rego', MAX_POLICY, message)
+  }
+  return { draft, policyRego }
 }
 
 function toShortForm(annotationValue: string): string {

@@ -103,8 +103,13 @@ export function toWorkload(
   const hasGuardedStart = findings.some(({ code }) => code === 'GUARDED_START')
   const guardTable = hasGuardedStart ? readGuardTable(data) : undefined
 
-  const containers = resolveContainers(policy, config?.volume, guardTable, files)
-  const pod = podContextOf(containers.toReview, analysis, config)
+  const runningContainers = resolveContainers(policy, config?.volume, guardTable, files)
+  // Users keep the hashes of reviews, and 0.6.0 hashed the policy's placeholder mounts. So if 0.6.0
+  // could release the volume, only `runs` shows the volume's real mounts.
+  const containers = isReviewedAsPlaceholder(config?.volume)
+    ? resolveContainers(policy, undefined, guardTable, files)
+    : runningContainers
+  const pod = podContextOf(containers, analysis, config)
 
   const outlines = analysis?.containers.filter(({ isSandbox }) => !isSandbox) ?? []
   const reportedFindings = findings
@@ -114,12 +119,12 @@ export function toWorkload(
   const settings = [
     ...listOlderRules(analysis, findings),
     ...listPolicySettings(analysis, policy),
-    ...listUnguarded(containers.toReview, config),
+    ...listUnguarded(containers, config),
     ...listFileSettings(data, config),
   ]
 
   const containerDetails = policy
-    ? containers.toShow.flatMap((container) => describeContainer(container, pod))
+    ? runningContainers.flatMap((container) => describeContainer(container, pod))
     : outlines.flatMap(outlineContainer)
   const runs = [
     ...containerDetails,
@@ -139,37 +144,27 @@ export function toWorkload(
     images: outlines.map(
       ({ image }) => image?.reference ?? 'an image that the policy does not name',
     ),
-    containers: containers.toReview,
+    containers,
     pod,
     settings,
     config,
     logRecipients: listLogRecipients(data),
     runs,
     warnings: listWarnings(reportedFindings, analysis),
-    problem: findProblem(
-      reportedFindings,
-      analysis,
-      policy ? containers.toReview : undefined,
-      config,
-    ),
-    reviews: listReviews(containers.toReview, pod, guestSettings),
+    problem: findProblem(reportedFindings, analysis, policy ? containers : undefined, config),
+    reviews: listReviews(containers, pod, guestSettings),
   }
 }
 
-/** The policy's containers as they start: with the volume's mounts, and what the guard adds. */
+/** The policy's containers as they start: with the mounts of `volume`, if given, and what the guard adds. */
 function resolveContainers(
   policy: PolicyData | undefined,
   volume: EigenxConfig['volume'],
   guardTable: GuardTable | undefined,
   files: FileContents,
-): Record<'toShow' | 'toReview', readonly Container[]> {
+): readonly Container[] {
   const declared = policy?.containers ?? []
-  const toShow = applyGuard(markFillable(applyVolume(declared, volume)), guardTable, files)
-  if (!isReviewedAsPlaceholder(volume)) return { toShow, toReview: toShow }
-
-  // Users keep the hashes of reviews. 0.6.0 hashed the policy's placeholder mounts in place of the
-  // volume's, so `applyVolume` is skipped for any volume that 0.6.0 could release.
-  return { toShow, toReview: applyGuard(markFillable(declared), guardTable, files) }
+  return applyGuard(markFillable(applyVolume(declared, volume)), guardTable, files)
 }
 
 function podContextOf(

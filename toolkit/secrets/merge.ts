@@ -44,7 +44,7 @@ export function mergeVaults(first: IndexedVault, second: IndexedVault): IndexedV
   if (!isDeepStrictEqual(first.content.keys[KEY_RESOURCE], second.content.keys[KEY_RESOURCE]))
     throw cannotMerge('were created with different keys')
   const { target } = chooseTarget(pair).index
-  const { content, versions, removed, lineage } = mergeSecrets(pair, target)
+  const { content, versionsByEntry, removalsByName, lineage } = mergeSecrets(pair, target)
 
   const indexes = pair.map(({ index }) => index)
   const summaries = indexes.map(({ summary }) => summary)
@@ -60,8 +60,11 @@ export function mergeVaults(first: IndexedVault, second: IndexedVault): IndexedV
   const summary = {
     ...summarise(content, ciphertext),
     updatedAt: Math.max(...summaries.map(({ updatedAt }) => updatedAt)),
-    entries: versions,
-    ...limitRemovals(removed, Math.max(...summaries.map((side) => side.since ?? side.updatedAt))),
+    entries: versionsByEntry,
+    ...limitRemovals(
+      removalsByName,
+      Math.max(...summaries.map((side) => side.since ?? side.updatedAt)),
+    ),
     ...(first.index.base && { base: first.index.base.revision }),
   }
 
@@ -113,42 +116,45 @@ function chooseTarget(pair: Pair): IndexedVault {
   throw cannotMerge('are sealed to different apps or key generations')
 }
 
-/** Takes each secret, or its removal, from one of the two sides. */
+/**
+ * Takes each secret, or its removal, from one of the two sides. Secrets are matched by name (`TOKEN`),
+ * since the sides may store the value under different entries (`TOKEN` and `eigenx/env/TOKEN`).
+ */
 function mergeSecrets(
   pair: Pair,
   target: VaultIndex['target'],
 ): {
   content: VaultContent
-  versions: Record<string, string>
-  removed: Map<string, string>
+  versionsByEntry: Record<string, string>
+  removalsByName: Map<string, string>
   lineage: Lineage
 } {
   const [first, second] = pair
   const allNames = pair.flatMap(({ index }) => [...versionsByName(index.summary).keys()])
   const names = [...new Set(allNames)].sort()
 
-  const values = new Map<string, string>()
-  const versions = new Map<string, string>()
-  const removed = new Map<string, string>()
+  const valuesByEntry = new Map<string, string>()
+  const versionsByEntry = new Map<string, string>()
+  const removalsByName = new Map<string, string>()
   for (const name of names) {
     const side = chooseSide(pair, name)
     const stored = findStored(side, name)
-    // A version without a value records a removal.
+    // A version without a value records a removal, which has no entry.
     const version = versionOf(side, name)
     if (stored !== undefined) {
-      values.set(stored.entry, stored.value)
-      versions.set(stored.entry, version ?? FIRST_VERSION)
-    } else if (version !== undefined) removed.set(name, version)
+      valuesByEntry.set(stored.entry, stored.value)
+      versionsByEntry.set(stored.entry, version ?? FIRST_VERSION)
+    } else if (version !== undefined) removalsByName.set(name, version)
   }
 
   return {
     content: {
-      values: Object.fromEntries(values),
+      values: Object.fromEntries(valuesByEntry),
       references: mergeReferences(pair, names),
       keys: { ...first.content.keys, ...second.content.keys },
     },
-    versions: Object.fromEntries(versions),
-    removed,
+    versionsByEntry: Object.fromEntries(versionsByEntry),
+    removalsByName,
     lineage: mergeLineage(pair, names, target),
   }
 }

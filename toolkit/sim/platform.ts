@@ -64,12 +64,7 @@ const DATA = 'what one reader may know'
 export async function startReader(platform: Platform, socketPath: string) {
   const { publicKey, output: certifiedDkgOutput } = platform
 
-  // The manager reaches the operators through this exchange, so that `read` can make one of them lie.
-  let forged: ReturnType<typeof forgeResponse> | undefined
-  const exchange: HttpExchange = async (request) => {
-    const response = await requestBytes(request)
-    return request.url === forged?.url ? { ...response, body: forged.body } : response
-  }
+  const { exchange, setForgery } = createForgingExchange()
   const [manager, readerKey] = await Promise.all([
     startTenantManager(platform, socketPath, exchange),
     createDelegationKey({ sealed: true }),
@@ -83,7 +78,7 @@ export async function startReader(platform: Platform, socketPath: string) {
       ephemeralPubKey: encrypted.ephemeralPubKey,
       targetPubKey: readerKey.encryptionPubKey,
     }
-    forged = byzantine && forgeResponse(byzantine, message)
+    setForgery(byzantine && forgeResponse(byzantine, message))
     const encryptedSharedSecret = await requestDelegation(platform, managerUrl, message)
 
     const loadOutput = async () => certifiedDkgOutput
@@ -96,6 +91,21 @@ export async function startReader(platform: Platform, socketPath: string) {
     return { isRight: new TextDecoder().decode(opened.data) === DATA, liars: opened.liars }
   }
   return { platform, managerUrl, read, stop: manager.stop }
+}
+
+type Forgery = ReturnType<typeof forgeResponse>
+
+/** The manager's HTTP client. While a forgery is set, it replaces the response of one operator. */
+function createForgingExchange() {
+  let forgery: Forgery | undefined
+  const setForgery = (next: Forgery | undefined): void => {
+    forgery = next
+  }
+  const exchange: HttpExchange = async (request) => {
+    const response = await requestBytes(request)
+    return request.url === forgery?.url ? { ...response, body: forgery.body } : response
+  }
+  return { exchange, setForgery }
 }
 
 function startTenantManager(platform: Platform, socketPath: string, exchange: HttpExchange) {

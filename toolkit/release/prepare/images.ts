@@ -40,13 +40,6 @@ export async function readImages(
   }
   const givenNames = Object.keys(imageConfigs)
 
-  /** A configuration that was given, or already read, needs no download. */
-  const findKnownConfig = (image: string, pinned = image): ImageConfig | undefined => {
-    // One given for redis:7 also counts for redis:7@sha256:…, as `deploy` pins it.
-    const givenName = [image, tagOf(image) ?? image].find((name) => givenNames.includes(name))
-    return imageConfigs[givenName ?? pinned]
-  }
-
   const manifest = parseWithSidecar(podYaml, options, sidecar)
   const containers = listContainers(manifest, options.withHelper)
   const volumePaths = listVolumePaths(manifest)
@@ -56,33 +49,35 @@ export async function readImages(
   for (const image of new Set(containers.map((container) => container.image))) {
     const reference = parseImageReference(image)
     if (reference === undefined) continue
-    const details = chooseLayerDetails(image, containers, volumePaths)
-    const downloadConfig = async (digest: NonNullable<typeof reference.digest>) =>
-      (await io.readImage({ ...reference, digest }, details))?.config
 
-    if (reference.digest !== undefined) {
-      const config = findKnownConfig(image) ?? (await downloadConfig(reference.digest))
+    // For an image with only a tag, the registry gives the digest: redis:7 is pinned as redis:7@sha256:….
+    const hasOnlyTag = reference.digest === undefined
+    const imageAtTag = hasOnlyTag ? await io.readImage(reference) : undefined
+    const digest = reference.digest ?? imageAtTag?.digest
+    if (digest === undefined) continue
+    const pinned = hasOnlyTag ? `${image}@${digest}` : image
+
+    // A configuration that was given, or already read, needs no download.
+    const knownConfig = imageConfigs[findGivenName(image, givenNames) ?? pinned]
+    if (hasOnlyTag && options.resolveTags !== true) {
+      // An unresolved tag is refused later, so its layers are not worth a download.
+      tagDigests[image] = digest
+      const config = knownConfig ?? imageAtTag?.config
       if (config !== undefined) imageConfigs[image] = config
       continue
     }
 
-    // The image has only a tag, so ask the registry for its digest.
-    const imageAtTag = await io.readImage(reference)
-    if (imageAtTag?.digest === undefined) continue
-    const pinned = `${image}@${imageAtTag.digest}`
-    if (options.resolveTags === true) {
-      resolved.set(image, pinned)
-      const config = findKnownConfig(image, pinned) ?? (await downloadConfig(imageAtTag.digest))
-      if (config !== undefined) imageConfigs[pinned] = config
-    } else {
-      // An unresolved tag is refused later, so its layers are not worth a download.
-      tagDigests[image] = imageAtTag.digest
-      const config = findKnownConfig(image, pinned) ?? imageAtTag.config
-      if (config !== undefined) imageConfigs[image] = config
-    }
+    if (hasOnlyTag) resolved.set(image, pinned)
+    const details = chooseLayerDetails(image, containers, volumePaths)
+    const config = knownConfig ?? (await io.readImage({ ...reference, digest }, details))?.config
+    if (config !== undefined) imageConfigs[pinned] = config
   }
   return { manifest, imageConfigs, resolved, tagDigests }
 }
+
+/** A configuration given for redis:7 also counts for redis:7@sha256:…, as `deploy` pins it. */
+const findGivenName = (image: string, givenNames: readonly string[]): string | undefined =>
+  [image, tagOf(image) ?? image].find((name) => givenNames.includes(name))
 
 function parseWithSidecar(
   podYaml: string,

@@ -225,24 +225,24 @@ export function listNames(names: readonly string[]): string {
   return `Pods ${names.slice(0, MAX_NAMED).join(', ')}${more} are`
 }
 
-/**
- * What the controller itself reports.
- * @param lacksPods - Warnings outlive their cause, so they count only while a pod is missing.
- * @param lastPodCreatedAt - When the controller last created a pod, which ended the cause of earlier warnings.
- * @param isPodStartingOrEnding - A quota may admit the next pod only afterwards, so a failure to create it is deferred.
- */
+type PodCreation = {
+  lacksPods: boolean
+  /** Failures before this time are over, since the controller could then create a pod. */
+  lastPodCreatedAt?: number | undefined
+  isPodStartingOrEnding?: boolean
+}
+
+/** What the controller itself reports. */
 export function listControllerObstacles(
   expected: Expected,
   workload: Workload,
   events: readonly Event[],
-  lacksPods: boolean,
-  lastPodCreatedAt = 0,
-  isPodStartingOrEnding = false,
+  creation: PodCreation,
 ): Obstacle[] {
   const { kind, name, kubectl } = expected
-  const { spec, status } = workload
+  const { template } = workload.spec
 
-  if (spec.template && expected.originOf(spec.template.metadata.annotations) !== 'current') {
+  if (template && expected.originOf(template.metadata.annotations) !== 'current') {
     const text = `${kind} ${name} no longer has this release: somebody else has changed it.`
     return [{ id: 'overwritten', text, next: OTHER_MANAGER, patienceSeconds: 0 }]
   }
@@ -254,7 +254,18 @@ export function listControllerObstacles(
     return [{ ...describeFailure(expected, failed, patienceSeconds), next }]
   }
 
-  if (!lacksPods) return []
+  // Warning events outlive their cause, so they count only while a pod is missing.
+  return creation.lacksPods ? explainMissingPods(expected, workload, events, creation) : []
+}
+
+function explainMissingPods(
+  expected: Expected,
+  workload: Workload,
+  events: readonly Event[],
+  { lastPodCreatedAt = 0, isPodStartingOrEnding }: PodCreation,
+): Obstacle[] {
+  const { kind, name } = expected
+  const { spec, status } = workload
   if (kind === 'DaemonSet' && status.desiredNumberScheduled === 0) {
     const text = `DaemonSet ${name} matches no node.`
     const next = 'Check its nodeSelector and tolerations, and those of its RuntimeClass.'
@@ -265,12 +276,16 @@ export function listControllerObstacles(
     return [{ id: 'scaled down', text, next: OTHER_MANAGER, patienceSeconds: 0 }]
   }
 
-  // A deferred failure has its own id, so that its time does not count towards RETRY_SECONDS later.
-  return listCreationFailures(expected, workload, events, lastPodCreatedAt).map((failure) =>
-    isPodStartingOrEnding
-      ? { ...describeFailure(expected, failure, UNTIL_TIMEOUT), id: `deferred ${failure.reason}` }
-      : describeFailure(expected, failure, RETRY_SECONDS),
-  )
+  const failures = listCreationFailures(expected, workload, events, lastPodCreatedAt)
+  if (!isPodStartingOrEnding)
+    return failures.map((failure) => describeFailure(expected, failure, RETRY_SECONDS))
+
+  // A quota may admit the next pod only after another has started or ended, so keep waiting.
+  // Obstacles are timed by id: with its own id, this wait does not use up RETRY_SECONDS.
+  return failures.map((failure) => ({
+    ...describeFailure(expected, failure, UNTIL_TIMEOUT),
+    id: `deferred ${failure.reason}`,
+  }))
 }
 
 type Failure = Pick<Event, 'reason' | 'message'>

@@ -82,19 +82,14 @@ function listWorkloadObstacles(
     !isReady(pod) || upSecondsOf(pod) < (workload.spec.minReadySeconds ?? 0)
   const isEnding = (pod: Pod): boolean =>
     isTerminating(pod) && !isFinished(pod) && owns(expected, workload, pod)
-  const lacksPods = !hasEnded && (running.length < goal.pods || !goal.isUpdated)
-  const createdAt = current[0]?.metadata.creationTimestamp
-  const isPodStartingOrEnding = running.some(isStarting) || pods.some(isEnding)
+  const creation = {
+    lacksPods: !hasEnded && (running.length < goal.pods || !goal.isUpdated),
+    lastPodCreatedAt: current[0]?.metadata.creationTimestamp,
+    isPodStartingOrEnding: running.some(isStarting) || pods.some(isEnding),
+  }
   return [
     ...listReplacementObstacles(expected, workload, outdated, events, areCurrentPodsReady),
-    ...listControllerObstacles(
-      expected,
-      workload,
-      events,
-      lacksPods,
-      createdAt,
-      isPodStartingOrEnding,
-    ),
+    ...listControllerObstacles(expected, workload, events, creation),
     ...(expected.kind === 'Pod' && failed.length > 0 ? [describeFailedPod(expected)] : []),
   ]
 }

@@ -55,7 +55,7 @@ export function listServerObstacles(
   if (goal.isObserved && goal.isUpdated && pods.length - waiting.length >= goal.pods) return []
   const next = `Correct the cause, and deploy again. See ${GUIDE}#the-disk-server.`
   const causes = [
-    ...listControllerObstacles(expected, workload, events, pods.length < goal.pods),
+    ...listControllerObstacles(expected, workload, events, { lacksPods: pods.length < goal.pods }),
     ...waiting.flatMap((pod) => listPodObstacles(pod, events)),
   ].map((one) => ({ ...one, id: `disk server ${one.id}`, next }))
   return [

@@ -69,7 +69,6 @@ export const credentialTest = (
   }
 }
 
-/** The conversion is pure, so it runs again until it asks for no file or image that is still unread. */
 export async function convertProject(io: Io, input: ProjectInput): Promise<Converted> {
   const { app, setup, env, owners, ...options } = input
   const folder = resolve(app, setup.folder)
@@ -83,7 +82,7 @@ export async function convertProject(io: Io, input: ProjectInput): Promise<Conve
   const images = new ProjectImages()
   const answers = new Map(setup.answers)
 
-  const project: Omit<Project, 'controlsApp'> = {
+  const base: Omit<Project, 'controlsApp'> = {
     ...setup,
     ...options,
     file,
@@ -94,31 +93,47 @@ export async function convertProject(io: Io, input: ProjectInput): Promise<Conve
     answerOf: (path) => answers.get(path),
     image: (name, withUsers) => images.request(name, withUsers),
   }
+  const project = addCredentialTest(base, dotenv, owners)
 
-  // `controlsApp` finds credentials, such as the owner's key. It needs .env, so .env is read without it.
-  const dotenvReader = new Reader({ ...project, controlsApp: () => false })
-  const controlsApp = credentialTest(dotenvReader.variablesIn(dotenv, DOTENV), owners)
-
-  async function convertUntilAllRead(): Promise<Converted> {
-    for (;;) {
-      // Each pass fills these two again, through `project.entry` and `project.image`.
-      files.unread.clear()
-      images.requested.clear()
-      const attempt = convertCompose({ ...project, controlsApp })
-
-      // Files come first: an image's name may depend on a file that is unread.
-      if (files.unread.size > 0) await files.load(io, input, file)
-      else if (images.listUnread().length > 0) await images.load(io)
-      else return { ...attempt, file, images: images.whichWereRead(), answers, withAnswers }
-    }
-  }
-
-  function withAnswers(newAnswers: Answers): Promise<Converted> {
+  async function withAnswers(newAnswers: Answers): Promise<Converted> {
     for (const [path, answer] of newAnswers) answers.set(path, answer)
-    return convertUntilAllRead()
+    const attempt = await convertUntilAllRead(io, input, project, files, images)
+    return { ...attempt, file, images: images.whichWereRead(), answers, withAnswers }
   }
+  return withAnswers(new Map())
+}
 
-  return convertUntilAllRead()
+/** The test for credentials, such as the owner's key, needs .env. So .env is parsed without the test. */
+function addCredentialTest(
+  project: Omit<Project, 'controlsApp'>,
+  dotenv: Entry,
+  owners: readonly string[],
+): Project {
+  const variables = new Reader({ ...project, controlsApp: () => false }).variablesIn(dotenv, DOTENV)
+  return { ...project, controlsApp: credentialTest(variables, owners) }
+}
+
+/**
+ * `convertCompose` does no I/O: `files` and `images` record what it asks `project` for. These are
+ * then loaded, and it runs again, until it asks for nothing new.
+ */
+async function convertUntilAllRead(
+  io: Io,
+  input: ProjectInput,
+  project: Project,
+  files: ProjectFiles,
+  images: ProjectImages,
+): Promise<Attempt> {
+  for (;;) {
+    files.unread.clear()
+    images.requested.clear()
+    const attempt = convertCompose(project)
+
+    // Files come first: an image's name may depend on a file that is unread.
+    if (files.unread.size > 0) await files.load(io, input, project.file)
+    else if (images.listUnread().length > 0) await images.load(io)
+    else return attempt
+  }
 }
 
 /** The files and folders that the conversion asks for. Until one is loaded, it counts as missing. */
