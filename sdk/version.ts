@@ -1,2 +1,2 @@
 /** The package's version; a test holds it equal to package.json. @module */
-export const VERSION = '0.11.0'
+export const VERSION = '0.12.0'

@@ -7,7 +7,7 @@ metadata:
   labels:
     app.kubernetes.io/name: eigenx-tee-operator
     app.kubernetes.io/instance: operator
-    app.kubernetes.io/version: "0.11.0"
+    app.kubernetes.io/version: "0.12.0"
 spec:
   # Nodes can be drained: the other operators serve meanwhile. An operator that serves nobody does
   # not hold a node up either.
@@ -27,7 +27,7 @@ metadata:
   labels:
     app.kubernetes.io/name: eigenx-tee-operator
     app.kubernetes.io/instance: operator
-    app.kubernetes.io/version: "0.11.0"
+    app.kubernetes.io/version: "0.12.0"
 data:
   operator.toml: |
     [operator]
@@ -68,7 +68,7 @@ metadata:
   labels:
     app.kubernetes.io/name: eigenx-tee-operator
     app.kubernetes.io/instance: operator
-    app.kubernetes.io/version: "0.11.0"
+    app.kubernetes.io/version: "0.12.0"
     grafana_dashboard: "1"
 data:
   eigenx-tee-operator.json: |
@@ -114,7 +114,7 @@ metadata:
   labels:
     app.kubernetes.io/name: eigenx-tee-operator
     app.kubernetes.io/instance: operator
-    app.kubernetes.io/version: "0.11.0"
+    app.kubernetes.io/version: "0.12.0"
 spec:
   selector:
     app.kubernetes.io/name: eigenx-tee-operator
@@ -131,7 +131,7 @@ metadata:
   labels:
     app.kubernetes.io/name: eigenx-tee-operator
     app.kubernetes.io/instance: operator
-    app.kubernetes.io/version: "0.11.0"
+    app.kubernetes.io/version: "0.12.0"
 spec:
   replicas: 1
   serviceName: operator
@@ -146,7 +146,7 @@ spec:
       labels:
         app.kubernetes.io/name: eigenx-tee-operator
         app.kubernetes.io/instance: operator
-        app.kubernetes.io/version: "0.11.0"
+        app.kubernetes.io/version: "0.12.0"
       annotations:
         # A changed configuration restarts the pod.
         checksum/config: 6d4db60f5a17d7f1a994741d91d80afec71a734aa6765436dc62f899cd1330f2
@@ -221,7 +221,7 @@ metadata:
   labels:
     app.kubernetes.io/name: eigenx-tee-operator
     app.kubernetes.io/instance: operator
-    app.kubernetes.io/version: "0.11.0"
+    app.kubernetes.io/version: "0.12.0"
 spec:
   tls:
     - secretName: eigenx-tee-tls
@@ -244,7 +244,7 @@ metadata:
   labels:
     app.kubernetes.io/name: eigenx-tee-operator
     app.kubernetes.io/instance: operator
-    app.kubernetes.io/version: "0.11.0"
+    app.kubernetes.io/version: "0.12.0"
 spec:
   # Prometheus alert rules, used directly or through the chart. The operators' scrape job must be called
   # eigenx-tee-operator. `panel` names a panel of dashboard.json. Where a rule reads dependency_state and
@@ -592,7 +592,7 @@ metadata:
   labels:
     app.kubernetes.io/name: eigenx-tee-operator
     app.kubernetes.io/instance: operator
-    app.kubernetes.io/version: "0.11.0"
+    app.kubernetes.io/version: "0.12.0"
 spec:
   # The job is called eigenx-tee-operator, as in alerts.yaml.
   jobLabel: app.kubernetes.io/name
