@@ -35,7 +35,6 @@ const NONCE_BYTES = 12
 
 /** An honest operator's clock, or its view of the chain, can be behind the manager's. */
 const BEHIND = { code: 'KEY_NOT_READY', message: 'has not yet activated this key version' }
-export const isBehind = ({ code }: OperatorRefusal): boolean => code === BEHIND.code
 
 const hex = z.templateLiteral(['0x', z.string()])
 const code = z.custom<ErrorCode>(

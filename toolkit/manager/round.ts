@@ -12,13 +12,7 @@ import type { Address } from '../../sdk/chain/types.ts'
 import { combineDelegated, type DelegatedPartial } from '../../sdk/crypto/delegation.ts'
 import { EigenxError, type OperatorRefusal } from '../../sdk/errors.ts'
 import type { SignedDelegation } from '../../sdk/wire/delegation.ts'
-import {
-  isBehind,
-  isSealed,
-  OPERATOR_TIMEOUT_MS,
-  type PartialsDeps,
-  requestPartials,
-} from './partials.ts'
+import { isSealed, OPERATOR_TIMEOUT_MS, type PartialsDeps, requestPartials } from './partials.ts'
 import { createReadQueue } from './queue.ts'
 import type { TenantView } from './view.ts'
 
@@ -49,9 +43,7 @@ export function createDelegator(deps: DelegatorDeps): Delegator {
   const slow = new Set<Address>()
   const startRound = (batch: readonly PendingRequest[]): Promise<void> =>
     new Promise((close) => {
-      deps
-        .view()
-        .then((view) => runRound(deps, view, batch, slow, close))
+      runRound(deps, batch, slow, close)
         .catch((error: unknown) => {
           for (const { reject } of batch) reject(error)
         })
@@ -69,33 +61,23 @@ export function createDelegator(deps: DelegatorDeps): Delegator {
 /**
  * Only the reader can detect an invalid sealed result, so a threshold of them may be too few. A
  * sealed request therefore waits for every operator, until the operators' timeout.
- *
- * Just after a reshare, some operators can still be at the previous key version. The others retain
- * that version for a grace period, so the round is then repeated with it.
  * @param slow - Operators that missed that timeout last time. No round waits for them.
  * @param onDecided - Called once no further response can change which requests succeed. The queue
  *   waits only for that, so that one slow operator cannot hold it up.
  */
 async function runRound(
   deps: DelegatorDeps,
-  { operators, table, previousTable }: TenantView,
   batch: readonly PendingRequest[],
   slow: Set<Address>,
   onDecided: () => void,
 ): Promise<void> {
+  const { operators, table } = await deps.view()
   const { threshold } = table
   const outstanding = new Set(operators.map(({ address }) => address))
   let isLate = false
 
-  const mayNeedPrevious = ({ parts, refusals }: PendingRequest): boolean => {
-    const behind = refusals.filter(isBehind).length
-    if (previousTable === undefined || behind === 0 || parts.length >= threshold) return false
-    return parts.length + behind + outstanding.size >= previousTable.threshold
-  }
-  const isDecided = (pending: PendingRequest): boolean => {
-    const isHopeless = pending.parts.length + outstanding.size < threshold
-    return pending.parts.length >= threshold || (isHopeless && !mayNeedPrevious(pending))
-  }
+  const isDecided = ({ parts }: PendingRequest): boolean =>
+    parts.length >= threshold || parts.length + outstanding.size < threshold
   const settleComplete = (): void => {
     const awaitsOthers = !isLate && [...outstanding].some((address) => !slow.has(address))
     for (const pending of batch)
@@ -127,13 +109,7 @@ async function runRound(
     }),
   ).finally(() => clearTimeout(timer))
 
-  const repeated: PendingRequest[] = []
-  for (const pending of batch) {
-    if (mayNeedPrevious(pending)) repeated.push({ ...pending, parts: [], refusals: [] })
-    else settle(pending, threshold)
-  }
-  if (previousTable !== undefined && repeated.length > 0)
-    await runRound(deps, { operators, table: previousTable }, repeated, slow, onDecided)
+  for (const pending of batch) settle(pending, threshold)
 }
 
 function settle(pending: PendingRequest, threshold: number): void {

@@ -4,16 +4,14 @@ import type { KeyTable, OperatorEndpoint, QuorumView } from '../../helper/quorum
 import { EigenxError } from '../../sdk/errors.ts'
 import { findConfigError } from './config.ts'
 
-/** Operators serve the previous key version for much longer than this. */
 const VIEW_POLL_MS = 30_000
+/**
+ * The manager can see a new key version before the operators, whose polls or clocks are behind. So a
+ * new view waits this long. By default, operators serve the previous version for ten more minutes.
+ */
+const VIEW_DELAY_MS = 15_000
 
-export type TenantView = {
-  operators: readonly OperatorEndpoint[]
-  /** The public shares of the active key version. */
-  table: KeyTable
-  /** Those of the version before it. */
-  previousTable?: KeyTable | undefined
-}
+export type TenantView = { operators: readonly OperatorEndpoint[]; table: KeyTable }
 
 /** @throws EigenxError CONFIG_INVALID at once, if no poll could ever succeed */
 export const createTenantViewer: typeof createQuorumViewer = (config, options) => {
@@ -33,16 +31,19 @@ export function pollView(
 ): () => Promise<TenantView> {
   let lastGood: TenantView | undefined
 
+  function adopt(view: TenantView): void {
+    // The first view has no predecessor that could serve meanwhile.
+    lastGood ??= view
+    setTimeout(() => {
+      lastGood = view
+    }, VIEW_DELAY_MS).unref()
+  }
+
   function poll(): Promise<TenantView> {
-    const polled = read().then(selectTables)
-    polled.then(
-      (view) => {
-        lastGood = view
-      },
-      (error: unknown) => {
-        if (!signal.aborted) onFailure(error)
-      },
-    )
+    const polled = read().then(selectActiveTable)
+    polled.then(adopt, (error: unknown) => {
+      if (!signal.aborted) onFailure(error)
+    })
     return polled
   }
 
@@ -55,9 +56,8 @@ export function pollView(
   return async () => lastGood ?? latestPoll
 }
 
-function selectTables({ operators, tables, attestationTime }: QuorumView): TenantView {
+function selectActiveTable({ operators, tables, attestationTime }: QuorumView): TenantView {
   const table = tables.find(({ version }) => version === attestationTime)
-  const previousTable = tables.findLast(({ version }) => version < attestationTime)
-  if (table !== undefined) return { operators, table, previousTable }
+  if (table !== undefined) return { operators, table }
   throw new EigenxError('KEY_NOT_READY', 'the operators have no key for this tenant', {})
 }

@@ -1,10 +1,9 @@
 /** The manager has seen a reshare on chain, but some operators have not activated it yet. */
 import { expect, onTestFinished, test, vi } from 'vitest'
-import type { QuorumView } from '../../../helper/quorum/types.ts'
 import { createKeyService, type KeyRing } from '../../../kms/epoch/key-versions.ts'
 import { toHex } from '../../../sdk/bytes.ts'
 import { combineDelegated } from '../../../sdk/crypto/delegation.ts'
-import { DELEGATE_PATH, SEALED_PREFIX, sealedPartial } from '../../../sdk/wire/delegation.ts'
+import { SEALED_PREFIX, sealedPartial } from '../../../sdk/wire/delegation.ts'
 import { decryptOaep } from '../../../sdk/wire/rsa-oaep.ts'
 import { createDelegator, type Secret } from '../../../toolkit/manager/round.ts'
 import { pollView } from '../../../toolkit/manager/view.ts'
@@ -40,8 +39,11 @@ const versions = [VERSION, RESHARED].map((version) => {
   }
 })
 
-/** @param states - Of the four operators, such as `down behind current current`. */
-function startManager(states: string) {
+/**
+ * Returns just after the poll at which the manager sees the reshare.
+ * @param states - Of the four operators, such as `down behind current current`.
+ */
+async function startManager(states: string) {
   for (const [i, state] of states.split(' ').entries()) {
     const shares = new Map(versions.map(({ hash, shares }) => [hash, shares[i]]))
     const ring = { outputs: versions, shares, retainedSince: 0 } as unknown as KeyRing
@@ -56,26 +58,33 @@ function startManager(states: string) {
       url: `http://127.0.0.1:${9000 + i}`,
     })),
     tables: versions.map(({ table }) => table),
-    attestationTime: RESHARED,
-  } as unknown as QuorumView
+  }
+  const readChain = vi
+    .fn()
+    .mockResolvedValueOnce({ ...onChain, attestationTime: VERSION })
+    .mockResolvedValue({ ...onChain, attestationTime: RESHARED })
+
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'setInterval', 'clearInterval'] })
+  onTestFinished(() => void vi.useRealTimers())
   const polling = new AbortController()
   onTestFinished(() => polling.abort())
+  const view = pollView(readChain, vi.fn(), polling.signal)
+  await vi.advanceTimersByTimeAsync(30_000)
 
-  const exchange = vi.fn(world.exchange)
   const onFaultyOperator = vi.fn()
-  const view = pollView(async () => onChain, vi.fn(), polling.signal)
-  const { sessions } = world
-  const read = createDelegator({
-    exchange,
+  const delegator = createDelegator({
+    ...world,
     chainId,
     contract: CONTRACT,
     view,
-    sessions,
     onFaultyOperator,
   })
-  const countRounds = () =>
-    exchange.mock.calls.filter(([{ url }]) => url.endsWith(`9003${DELEGATE_PATH}`)).length
-  return { read, onFaultyOperator, countRounds }
+  const readBoth = async () => {
+    const results = [PLAIN, SEALED].map((read) => delegator(read).then(open, ({ code }) => code))
+    await vi.advanceTimersByTimeAsync(10)
+    return Promise.all(results)
+  }
+  return { readBoth, onFaultyOperator }
 }
 
 /** Combines all sealed results, so one result of another version gives a wrong value. */
@@ -90,24 +99,14 @@ function open(secret: Secret): string {
 }
 
 test.each([
-  ['behind current current current', 1],
-  ['down behind current current', 2],
-  ['behind behind current current', 2],
-  ['behind behind behind behind', 2],
-])('reads succeed, and no operator is blamed: %s', async (states, rounds) => {
-  const { read, onFaultyOperator, countRounds } = startManager(states)
+  ['down behind current current', 14_000, nox.sharedSecretX],
+  ['behind behind behind behind', 0, nox.sharedSecretX],
+  ['behind current current current', 15_000, nox.sharedSecretX],
+  ['down behind current current', 15_000, 'QUORUM_NOT_REACHED'],
+])('operators that are %s, %i ms after the poll', async (states, afterMs, result) => {
+  const { readBoth, onFaultyOperator } = await startManager(states)
+  await vi.advanceTimersByTimeAsync(afterMs)
 
-  const secrets = await Promise.all([read(PLAIN), read(SEALED)])
-
-  expect(secrets.map(open)).toEqual([nox.sharedSecretX, nox.sharedSecretX])
+  expect(await readBoth()).toEqual([result, result])
   expect(onFaultyOperator).not.toHaveBeenCalled()
-  expect(countRounds()).toBe(rounds)
-})
-
-test('one operator that is behind cannot make a refused read count twice', async () => {
-  const { read, countRounds } = startManager('behind current current current')
-  const forged = { ...PLAIN, authorization: SEALED.authorization }
-
-  await expect(read(forged)).rejects.toMatchObject({ code: 'QUORUM_NOT_REACHED' })
-  expect(countRounds()).toBe(1)
 })
