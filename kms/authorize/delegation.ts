@@ -3,7 +3,7 @@
  *
  * A *tenant* is a contract with a threshold key of its own. Its *gateway* signs each request to
  * decrypt a secret for a *reader*. Its *managers* are attested pods, which forward batches of
- * requests in a session.
+ * requests in a session. Anyone may forward a batch without a session.
  *
  * The checks are: this operator serves the tenant, the session (if any) is valid, the key share is
  * held, the tenant's contract names this key, the signer is the contract's gateway and no other

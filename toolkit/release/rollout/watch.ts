@@ -187,7 +187,7 @@ async function isVolumePending(
   return (await change.readIsExpanding?.()) === true
 }
 
-/** 'deployed': the pods have their key. 'applied': their key could not be checked. */
+/** 'deployed': the pods have their key. 'applied': no pod starts now, or no key could be checked. */
 const isSuccess = ({ status }: RolloutVerdict): boolean =>
   status === 'deployed' || status === 'applied'
 
