@@ -28,7 +28,7 @@ const PAUSE_MS = 2_000
 /** Operators call the tenant's provider every 15 seconds. */
 const PAUSE_PHASE_MS = 18_000
 const RESHARE_SECONDS = 20
-/** The manager changes to the newest key version every 30 seconds. */
+/** The manager changes to a new key version within 30 seconds. */
 const RESHARE_PHASE_MS = 35_000
 /** The manager's heap takes about this long to reach its working size. */
 const FLOOD_MS = 40_000

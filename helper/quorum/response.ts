@@ -71,8 +71,8 @@ export function decryptResponse(
   const hashProblem = findHashProblem(request, response, activePartial, otherPartials)
   if (hashProblem !== undefined) return refuse(hashProblem)
 
-  // Go operators encrypt no hash, so the network could forge their environment and marks. Only for
-  // them is the chain's environment used: it is the newest release's, which may not be this pod's.
+  // Go operators encrypt no hash, so the network could forge their environment and marks. Only
+  // without a hash is the chain's environment used: the newest release may not be this pod's.
   const isAuthenticated = activePartial.responseHash !== undefined
   const { encryptedEnv, publicEnv } = response
   const environment = isAuthenticated ? { encryptedEnv, publicEnv } : request.environment

@@ -4,12 +4,13 @@ import type { KeyTable, OperatorEndpoint, QuorumView } from '../../helper/quorum
 import { EigenxError } from '../../sdk/errors.ts'
 import { findConfigError } from './config.ts'
 
-const VIEW_POLL_MS = 30_000
+/** With the delay below, a view is at most 30 seconds old while polls succeed. */
+const VIEW_POLL_MS = 20_000
 /**
  * The manager can see a new key version before the operators, whose polls or clocks are behind. So a
  * new view waits this long. By default, operators serve the previous version for ten more minutes.
  */
-const VIEW_DELAY_MS = 15_000
+const VIEW_DELAY_MS = 10_000
 
 export type TenantView = { operators: readonly OperatorEndpoint[]; table: KeyTable }
 

@@ -80,7 +80,7 @@ test('a failed poll is reported, and the last good view stays in use', async () 
 
   const view = pollView(read, onFailure, polling.signal)
   await expect(view()).rejects.toBe(failure)
-  await vi.advanceTimersByTimeAsync(60_000)
+  await vi.advanceTimersByTimeAsync(40_000)
   polling.abort()
 
   expect((await view()).table.version).toBe(7)

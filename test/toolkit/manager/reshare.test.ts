@@ -69,7 +69,7 @@ async function startManager(states: string) {
   const polling = new AbortController()
   onTestFinished(() => polling.abort())
   const view = pollView(readChain, vi.fn(), polling.signal)
-  await vi.advanceTimersByTimeAsync(30_000)
+  await vi.advanceTimersByTimeAsync(20_000)
 
   const onFaultyOperator = vi.fn()
   const delegator = createDelegator({
@@ -99,10 +99,10 @@ function open(secret: Secret): string {
 }
 
 test.each([
-  ['down behind current current', 14_000, nox.sharedSecretX],
+  ['down behind current current', 9_000, nox.sharedSecretX],
   ['behind behind behind behind', 0, nox.sharedSecretX],
-  ['behind current current current', 15_000, nox.sharedSecretX],
-  ['down behind current current', 15_000, 'QUORUM_NOT_REACHED'],
+  ['behind current current current', 10_000, nox.sharedSecretX],
+  ['down behind current current', 10_000, 'QUORUM_NOT_REACHED'],
 ])('operators that are %s, %i ms after the poll', async (states, afterMs, result) => {
   const { readBoth, onFaultyOperator } = await startManager(states)
   await vi.advanceTimersByTimeAsync(afterMs)
