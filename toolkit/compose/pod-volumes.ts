@@ -8,14 +8,26 @@ import { mountId } from './sealing.ts'
 import { type Service, toLabel, uniqueName } from './services.ts'
 
 export type VolumeMount = { name: string; mountPath: string; subPath?: string; readOnly?: true }
-/** @param place - `CONTAINER:PATH` of a mount or a file. It gets the name that it had in the last conversion. */
-type Namer = (wanted: string, place?: string) => string
+/** @param id - `CONTAINER:PATH` of a mount or a file. It gets the name that it had in the last conversion. */
+type Namer = (wanted: string, id?: string) => string
+type NewVolume = {
+  /** A text that is the same for equal volumes. */
+  content: string
+  wantedName: string
+  source: object
+  /** `CONTAINER:PATH` of the mount. */
+  id?: string
+}
 
 /** Kubernetes takes 1 MiB, and base64 adds a third. */
 const MAX_FILE_BYTES = 768 * 1024
 const DEFAULT_MODE = 0o644
 
-/** Equal volumes and equal files are written once. */
+/**
+ * Collects a pod's volumes and ConfigMap files, and writes equal ones only once.
+ * A mount or file has the id `CONTAINER:PATH`, such as `web:/etc/app.conf`. When a Compose file is
+ * converted again, each id keeps its volume name or ConfigMap key.
+ */
 export class PodVolumes {
   readonly volumes: object[] = []
   /** By key of the ConfigMap. */
@@ -31,6 +43,7 @@ export class PodVolumes {
   readonly #volumeNamesByContent = new Map<string, string>()
   #fileBytes = 0
 
+  /** @param earlier - The mounts of the last conversion, whose names are kept. */
   constructor(app: string, earlier: readonly EarlierMount[]) {
     const withFiles = earlier.filter(({ files }) => files.length > 0)
     const earlierFiles = withFiles.flatMap(({ files }) => files)
@@ -55,8 +68,10 @@ export class PodVolumes {
 
   /** @returns The volume's name. */
   addMemory(name: string, size: string | undefined): string {
-    return this.#addVolume(`memory ${name}`, name, {
-      emptyDir: { medium: 'Memory', ...(size && { sizeLimit: size }) },
+    return this.#addVolume({
+      content: `memory ${name}`,
+      wantedName: name,
+      source: { emptyDir: { medium: 'Memory', ...(size && { sizeLimit: size }) } },
     })
   }
 
@@ -74,13 +89,13 @@ export class PodVolumes {
     if (!/^[\w.-]+$/.test(basename))
       reader.refuse(node, `The last part of ${show(target)} may have only letters, digits and ._-`)
 
-    const mountPlace = mountId(reader.service, target)
+    const id = mountId(reader.service, target)
     const bytesBefore = this.#fileBytes
     const items = files.map((file) => {
       // Only the files of a mounted folder have a path.
       const path = file.path || basename
-      const filePlace = file.path ? `${mountPlace}/${file.path}` : mountPlace
-      const key = this.#addFile(file, path, filePlace)
+      const fileId = file.path ? `${id}/${file.path}` : id
+      const key = this.#addFile(file, path, fileId)
       return file.mode === DEFAULT_MODE ? { key, path } : { key, path, mode: file.mode }
     })
 
@@ -92,25 +107,29 @@ export class PodVolumes {
         `With ${show(target)}, the pinned files exceed ${MAX_FILE_BYTES} bytes. Put large files into the image.`,
       )
 
-    const volume = { configMap: { name: `${this.#app}-files`, items } }
-    const name = this.#addVolume(JSON.stringify(items), basename, volume, mountPlace)
+    const name = this.#addVolume({
+      content: JSON.stringify(items),
+      wantedName: basename,
+      source: { configMap: { name: `${this.#app}-files`, items } },
+      id,
+    })
     const isSingleFile = files[0]?.path === ''
     return [{ name, mountPath: target, ...(isSingleFile && { subPath: basename }), readOnly: true }]
   }
 
-  /** @param content - A text that is the same for equal volumes. @returns The volume's name. */
-  #addVolume(content: string, wanted: string, volume: object, place?: string): string {
+  /** Adds the volume, unless one with the same content exists. @returns The volume's name. */
+  #addVolume({ content, wantedName, source, id }: NewVolume): string {
     const known = this.#volumeNamesByContent.get(content)
     if (known !== undefined) return known
 
-    const name = this.#chooseVolumeName(toLabel(wanted), place)
-    this.volumes.push({ name, ...volume })
+    const name = this.#chooseVolumeName(toLabel(wantedName), id)
+    this.volumes.push({ name, ...source })
     this.#volumeNamesByContent.set(content, name)
     return name
   }
 
   /** @returns The file's key in the ConfigMap. */
-  #addFile(file: File, path: string, place: string): string {
+  #addFile(file: File, path: string, fileId: string): string {
     for (const [key, known] of this.files)
       if (known.text === file.text && known.isLiteral === file.isLiteral) return key
 
@@ -119,7 +138,7 @@ export class PodVolumes {
       .basename(path)
       .replace(/[^\w.-]|^\.\./g, '_')
       .slice(0, 200)
-    const key = this.#chooseConfigMapKey(wanted, place)
+    const key = this.#chooseConfigMapKey(wanted, fileId)
     this.files.set(key, file)
     this.#fileBytes += Buffer.byteLength(file.text)
     return key
@@ -128,14 +147,14 @@ export class PodVolumes {
 
 /**
  * The user's own mounts in pod.yaml refer to these names, so no name passes to another mount.
- * @param earlier - The names of the last conversion, by place.
+ * @param earlier - The names of the last conversion, by id.
  */
 function createNamer(earlier: ReadonlyMap<string, string>): Namer {
   const taken = new Set(earlier.values())
   const reused = new Set<string>()
-  return (wanted, place = '') => {
-    const earlierName = earlier.get(place)
-    // Two places that shared a name may differ now. Only the first keeps the name.
+  return (wanted, id = '') => {
+    const earlierName = earlier.get(id)
+    // Two ids that shared a name may differ now. Only the first keeps the name.
     if (earlierName === undefined || reused.has(earlierName)) return uniqueName(wanted, taken)
     reused.add(earlierName)
     return earlierName

@@ -33,11 +33,11 @@ export type Coverage = {
   sources: ImageSource[]
   reviews: ReviewEntry[]
   /** The settings that only `--strict` would put up for review. */
-  unreviewed: Detail[]
+  strictOnlySettings: Detail[]
   /** The images without provenance that the user may accept. */
   unattested: string[]
   /** The ids of the releases whose code passes only with a review. */
-  reviewed: ReadonlySet<bigint>
+  releaseIdsWithCodeReview: ReadonlySet<bigint>
   /** The same facts, in which a release that differs from its images needs a review. */
   app: AppFacts
 }
@@ -47,6 +47,10 @@ type ReviewOutcome = ReturnType<typeof reviewStrictly>
 const NOT_COVERED = toReview('has a command or settings that its provenance does not cover')
 const BLOCKED_BY_OUTAGE = unknown('cannot be reviewed while a registry is unavailable')
 
+/**
+ * Checks the build provenance of an app's images, and lists what the user must review besides.
+ * @param holders - The releases that had, have or will get the app's key.
+ */
 export async function checkCoverage(
   app: AppFacts,
   holders: readonly Assessed[],
@@ -63,6 +67,7 @@ export async function checkCoverage(
   const outcome = reviewHolders({
     holders,
     releases: app.releases,
+    // These releases run now, or will run after the pending upgrade.
     ahead: [...runningOf(app), ...comingOf(app)],
     attested: new Map(
       sources.map((source) => [source.image, { ...source, config: configs.get(source.image) }]),
@@ -70,19 +75,21 @@ export async function checkCoverage(
     unattested: new Set(unattested),
     accepted: options.accepted,
   })
-  const { entries: reviews, unreviewed: unreviewedSettings } = outcome
-  const reviewedReleaseIds = new Set([...outcome.reviewed].map(({ id }) => id))
+  const reviews = outcome.entries
+  const findings = {
+    sources,
+    strictOnlySettings: outcome.unreviewed,
+    releaseIdsWithCodeReview: new Set([...outcome.reviewed].map(({ id }) => id)),
+  }
 
-  // A review's hash may cover what a registry returned. After an outage that hash could differ,
-  // so the review is withheld.
+  // The user accepts a review by its hash, which may depend on what a registry returned.
+  // During an outage, only the reviews with a stable hash are offered.
   const outages = [...provenance.outages.values(), ...configOutages]
   const stableReviews = outages.length > 0 ? keepStableReviews(reviews, holders) : reviews
   const isBlockedByOutage = stableReviews.length < reviews.length
   if (isBlockedByOutage)
     return {
-      sources,
-      unreviewed: unreviewedSettings,
-      reviewed: reviewedReleaseIds,
+      ...findings,
       row: withOutages(provenance.row, outages),
       reviews: stableReviews,
       unattested: unattested.filter((image) => !provenance.outages.has(image)),
@@ -96,10 +103,8 @@ export async function checkCoverage(
   const unreadConfigCount = sources.filter(({ image }) => configs.get(image) === undefined).length
   const warnings = listWarnings(outcome, unattested)
   return {
+    ...findings,
     row: extendRow(provenance.row, coverageVerdict, unreadConfigCount, warnings),
-    sources,
-    unreviewed: unreviewedSettings,
-    reviewed: reviewedReleaseIds,
     reviews,
     unattested,
     app: markOpenHolders(app, holders, outcome, options, NOT_COVERED),

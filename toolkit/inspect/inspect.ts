@@ -127,7 +127,10 @@ export async function inspectApp(input: Inspection): Promise<Report> {
 const readImageConfig: ReadImageConfig = async (reference) =>
   (await readImage(reference, undefined, { layers: false }))?.config
 
-/** Everything that follows from the chain's state, the registries and the rows of the visit. */
+/**
+ * Builds a report's findings from the app's state on chain and its images' build provenance.
+ * @param live - The results of checking the running app at its URL.
+ */
 export async function evaluateApp(
   input: Partial<CoverageOptions> & Pick<Inspection, 'minDelay' | 'earlier'>,
   operatorSet: SetFacts,
@@ -138,10 +141,11 @@ export async function evaluateApp(
   // The releases that had, have or will get a key of these generations.
   const holders = allHoldersOf(appOnChain, generations)
 
-  // What build provenance does not cover needs the user's review. In `reviewedApp`, a release with
-  // such settings passes only if the user has accepted them.
   const options = { repositories: [], accepted: [], readImageConfig, ...input }
   const coverage = await checkCoverage(appOnChain, holders, options)
+
+  // `reviewedApp` is `appOnChain` with updated verdicts: a release whose settings need a review
+  // passes only if the user has accepted that review.
   const reviewedApp = coverage.app
   const state = stateOf(reviewedApp, operatorSet)
   const chainRows = listChainRows(coverage, operatorSet, holders, generations, options)
@@ -155,11 +159,11 @@ export async function evaluateApp(
     sources: coverage.sources,
     reviews: coverage.reviews,
     isStrict: input.strict === true,
-    unreviewed: coverage.unreviewed,
+    unreviewed: coverage.strictOnlySettings,
     unattested: coverage.unattested,
     trustedClouds: listTrustedClouds(holders, operatorSet.methods ?? []),
     secretAddresses: secretAddressesOf(reviewedApp),
-    hasVolume: hasVolume(appOnChain, holders),
+    hasVolume: hasVolume(reviewedApp, holders),
     isOwnerRegistrar: isOwnerRegistrar(reviewedApp, operatorSet),
     liveRelease: live.release ?? null,
     changes: input.earlier ? changesSince(input.earlier.state, state) : null,
@@ -187,7 +191,7 @@ function listChainRows(
   const requireIfDue = (check: Row): Row => ({ ...check, required: check.required || isReviewDue })
 
   // A row that depends on a review passes only by the user's acceptance, and is marked so.
-  const hasCodeReview = ({ id }: Assessed): boolean => coverage.reviewed.has(id)
+  const hasCodeReview = ({ id }: Assessed): boolean => coverage.releaseIdsWithCodeReview.has(id)
   const hasReview = (release: Assessed): boolean =>
     hasCodeReview(release) || release.reviews.identity.length > 0
   // With --strict, the releases' own reviews do not apply.

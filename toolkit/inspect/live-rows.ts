@@ -102,7 +102,11 @@ const failedRow = (reason: string, details: Detail[] = []): Row =>
 const unknownRow = (reason: string, details: Detail[]): Row =>
   required('Live', 'unknown', reason, { details })
 
-/** Whether fresh evidence shows a pod of this app, with the configuration of a served release. */
+/**
+ * Checks that fresh evidence shows a pod of this app, with the configuration (initdata) of a release
+ * that operators serve.
+ * @param pinning - The releases that pin the initdata which the pod reports.
+ */
 async function liveRow(
   { visit, app, facts, verify }: LiveInput,
   signer: Signer,
@@ -119,6 +123,8 @@ async function liveRow(
 
   const isFresh = bytesToHex(attested.data) === bytesToHex(utf8ToBytes(nonceStatement(visit.nonce)))
   if (!isFresh) return failedRow('The attestation is for another nonce, so it may be a replay.')
+
+  // Self-asserted initdata fails, because the pod could have named any configuration.
   if (attested.vouchedBy === 'self')
     return failedRow(
       'The network file does not list this guest image as one that proves its configuration.',
@@ -126,14 +132,17 @@ async function liveRow(
 
   const { algorithm, digest } = visit.document.attestation.initdata
   const details: Detail[] = [...attested.details, ['initdata', `${algorithm}:${digest}`]]
-  if (pinning.served.length === 0)
-    return unservedInitdataRow(pinning, facts.served, algorithm, details)
+  const allServed = facts.served
+  const isPinnedByServedRelease = pinning.served.length > 0
+  if (!isPinnedByServedRelease) return unservedInitdataRow(pinning, allServed, algorithm, details)
+
+  // The pod provably got the right initdata, but whether its guest image obeys it may be unknown.
   if (!attested.enforcesInitdata) {
     const reason = 'The network file does not list this guest image as enforcing its configuration.'
     return unknownRow(reason, details)
   }
 
-  const [newestServed] = facts.served
+  const [newestServed] = allServed
   return runningReleaseRow(attested, pinning, newestServed, details)
 }
 
@@ -153,7 +162,7 @@ function refusedEvidenceRow(
 
 function unservedInitdataRow(
   pinning: PinningReleases,
-  everyServed: readonly Assessed[],
+  allServed: readonly Assessed[],
   algorithm: string,
   details: Detail[],
 ): Row {
@@ -163,7 +172,7 @@ function unservedInitdataRow(
 
   // Pins are SHA-384 digests. Any other digest can be compared only with a known document.
   // A release without pins rules out no configuration.
-  const mayMatch = everyServed.some(
+  const mayMatch = allServed.some(
     ({ pins, workloads }) =>
       pins.length === 0 || (algorithm !== 'sha384' && workloads.length < pins.length),
   )

@@ -33,7 +33,7 @@ import { isSecureUrl } from '../../sdk/loopback.ts'
 import type { Winner } from '../../sdk/protocol/log.ts'
 import { establishedMembers } from '../../sdk/protocol/removals.ts'
 import type { Trust } from '../assessment/release.ts'
-import { type AppRef, readView } from '../chain/status.ts'
+import { type AppRef, type ReleaseView, readView } from '../chain/status.ts'
 import type { NetworkChain } from '../network/open.ts'
 import { readFeatures } from '../network/operator-features.ts'
 import { readActiveEpoch } from '../network/status.ts'
@@ -141,15 +141,18 @@ function describeMembers(
   })
 }
 
-/** @throws EigenxError CHAIN_*, CONTRACT_UNEXPECTED */
+/**
+ * Reads an app's state and all its releases from the chain, and assesses each release.
+ * @throws EigenxError CHAIN_*, CONTRACT_UNEXPECTED
+ */
 export async function readApp(
   appRef: AppRef,
   givenInitdata: readonly Workload[],
   trust: Trust,
 ): Promise<AppFacts & { block: number }> {
   const { reader, appController, app } = appRef
-  // `serving` has the release whose pods operators give keys to, if there is one.
-  const { releases: contractState, served: serving } = await readView(appRef)
+  const view = await readView(appRef)
+  const contractState = view.releases
   const { latest: latestBlock, current, pending } = contractState
 
   const context = {
@@ -159,25 +162,24 @@ export async function readApp(
     block: latestBlock,
     latest: latestBlock,
   }
-  const isServed = 'release' in serving
   // Only EigenCompute's AppController has admins. The status NONE means that there is no such app.
   const hasAdmins = !isOwnRegistry(appController) && contractState.status !== 'NONE'
-  const [history, previousOfCurrent, previousOfPending, admins] = await Promise.all([
+  const [history, served, kept, admins] = await Promise.all([
     readAppHistory(context),
-    isServed ? serving.previous?.().catch(refusalAsNothing()) : undefined,
-    pending && readPreviousRelease(context, pending),
+    readServedReleases(view),
+    // A pending release may keep an earlier release valid until its rollout ends.
+    pending && readKeptRelease(context, pending),
     hasAdmins ? readUpgraders(appRef, latestBlock) : undefined,
   ])
-  const servedReleases = isServed ? [serving.release, previousOfCurrent] : []
 
   // Releases that the contract state names exist, even if the event scan missed them.
-  const namedByContract = [current, pending, ...servedReleases, previousOfPending?.release]
+  const namedByContract = [current, pending, ...served, kept?.release]
   const published = mergeReleases(history.releases, namedByContract, pending)
   const hasMissedEvents = published.length > history.releases.length
 
-  const releases = assessReleases(published, givenInitdata, trust)
+  const assessments = assessReleases(published, givenInitdata, trust)
   const assessmentOf = (release: Release | undefined) =>
-    releases.find((assessed) => isEntryOf(assessed, release))
+    assessments.find((assessed) => isEntryOf(assessed, release))
 
   return {
     block: Number(latestBlock.number),
@@ -186,17 +188,26 @@ export async function readApp(
     status: contractState.status,
     timelock: contractState.timelock,
     isOwnRegistry: isOwnRegistry(appController),
-    releases,
+    releases: assessments,
     completeness: hasMissedEvents ? 'gaps' : history.completeness,
     current: assessmentOf(current),
     pending: assessmentOf(pending),
-    kept: previousOfPending && {
-      until: previousOfPending.until,
-      release: assessmentOf(previousOfPending.release),
+    kept: kept && {
+      until: kept.until,
+      release: assessmentOf(kept.release),
     },
-    served: servedReleases.flatMap((release) => assessmentOf(release) ?? []),
+    served: served.flatMap((release) => assessmentOf(release) ?? []),
     unavailable: contractState.unavailable?.shortMessage,
   }
+}
+
+/** The releases whose pods get keys now: the newest and, during its rollout, the previous one. */
+async function readServedReleases({ served }: ReleaseView): Promise<Release[]> {
+  if (!('release' in served)) return []
+
+  // A previous release that cannot be read is left out.
+  const previous = await served.previous?.().catch(refusalAsNothing())
+  return previous === undefined ? [served.release] : [served.release, previous]
 }
 
 const isEntryOf = (
@@ -227,7 +238,7 @@ function mergeReleases(
  * The release that operators would serve beside the pending one. It may be any that was ever current.
  * @returns `undefined` if there is none. If it cannot be read, only `until` is set.
  */
-async function readPreviousRelease(
+async function readKeptRelease(
   context: ReleaseContext,
   { publicEnv, block }: Release,
 ): Promise<{ release: Release | undefined; until: number } | undefined> {

@@ -77,6 +77,7 @@ export function parseRepository(text: string): string | undefined {
 }
 
 /**
+ * Verifies each image's build provenance, and sums up the results in the report's Source row.
  * @param isCompleteList - `images` are all that the pods run.
  * @param reviewable - Images that a user may accept without provenance. Those that have none are
  *   returned as `unattested`, and the caller must not pass the row before they are accepted.
@@ -95,20 +96,27 @@ export async function sourceRow(
   }))
   const { result, reason } = decideResult(problems, checked, images.length, isCompleteList)
 
-  // A registry could turn `failed` into `unknown` by withholding a second bundle of the image.
-  // It gains nothing, because a required row must pass.
-  const hasInvalidBesideUnread = problems.some(
-    ({ kind, image }) => kind === 'failed' && checked.unread.has(image),
-  )
   return {
     row: row('Source', result, reason, {
       details: checked.sources.flatMap(describeSource),
-      required: isRepositoryRequired || hasInvalidBesideUnread,
+      required: isRowRequired(checked, isRepositoryRequired),
     }),
     sources: checked.sources,
     unattested: problems.filter(({ impact }) => impact === 'acceptable').map(({ image }) => image),
     outages: checked.outages,
   }
+}
+
+/** Whether the Source row must pass for the app to be verified. */
+function isRowRequired(
+  { problems, unread }: CheckedImages,
+  isRepositoryRequired: boolean,
+): boolean {
+  if (isRepositoryRequired) return true
+
+  // An image with a failed bundle makes the row only `unknown` while another of its bundles is unread.
+  // The row is then required, so that a registry cannot hide the failure by leaving a bundle unread.
+  return problems.some(({ kind, image }) => kind === 'failed' && unread.has(image))
 }
 
 function impactOf(
