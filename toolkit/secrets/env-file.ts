@@ -27,8 +27,9 @@ const MAYBE_KEY =
 type Reporter = { warn: (cause: string) => void; refusal: (cause: string) => Error }
 
 /**
+ * Parses a `.env` file into its variables, and refuses any statement that is not one assignment.
  * @param warn - Called where dotenv may parse a line differently than intended. Never gets a value.
- * @param known - Names that the app has already, which need no check.
+ * @param known - Names that the app has already. They are never mistaken for base64.
  * @throws EigenxError CONFIG_INVALID with the file, the line and the cause, never the content
  */
 export function parseEnvFile(
@@ -52,20 +53,13 @@ export function parseEnvFile(
       refusal: (cause) => configInvalid(path, `${place}: ${cause}`),
     }
 
-    // `head` is `NAME=` or `export NAME=`. Any other line gets an empty name, which `checkName` refuses.
-    const [head = '', name = ''] = ASSIGNMENT.exec(line) ?? []
-    const valueStart = line.slice(head.length).trimStart()
-    const isNewName = name !== '' && !known.has(name)
-    if (isNewName) reportPastedKey(rateAssignment(name, valueStart, lines, index), report)
-    checkName(name, report)
+    const { name, valueStart } = splitAssignment(line, report)
+    // The last line of a base64 secret, such as `dGhpcw==`, looks like an assignment, and names are public.
+    if (!known.has(name)) checkNameIsNotBase64({ name, valueStart }, lines, index, report)
+    checkNameSyntax(name, report)
 
-    // A quoted value may continue on the following lines.
-    const valueLines = QUOTED.test(valueStart)
-      ? quotedLines(valueStart, lines, index)
-      : [valueStart]
-    if (valueLines === undefined)
-      throw report.refusal('the quote is not closed at the end of the value')
-    index += valueLines.length - 1
+    const valueLines = readValueLines(valueStart, lines, index, report)
+    index += valueLines.length - 1 // A quoted value may span several lines.
     const written = valueLines.join('\n')
     const value = parseValue(written, report)
 
@@ -77,18 +71,46 @@ export function parseEnvFile(
   return Object.fromEntries(values)
 }
 
-/** The last line of a pasted base64 key looks like `NAME=`, and names are public. */
-function reportPastedKey(rating: NameRating, { warn, refusal }: Reporter): void {
+/** `valueStart` is the part of the value that is on the name's line. */
+type Assignment = { name: string; valueStart: string }
+
+/** Splits `NAME=value` or `export NAME=value`, and refuses any other line. */
+function splitAssignment(line: string, { refusal }: Reporter): Assignment {
+  const [head = '', name] = ASSIGNMENT.exec(line) ?? []
+  if (name === undefined) throw refusal('expected NAME=value')
+  return { name, valueStart: line.slice(head.length).trimStart() }
+}
+
+/** Refuses a name that looks like the end of a base64 key, and warns if it may be one. */
+function checkNameIsNotBase64(
+  { name, valueStart }: Assignment,
+  lines: readonly string[],
+  index: number,
+  { warn, refusal }: Reporter,
+): void {
+  const rating = rateAssignment(name, valueStart, lines, index)
   if (rating === 'key') throw refusal(MAYBE_KEY)
   if (rating === 'unsure') warn(MAYBE_KEY)
 }
 
-function checkName(name: string, { refusal }: Reporter): void {
+function checkNameSyntax(name: string, { refusal }: Reporter): void {
   if (/[.-]/.test(name))
     throw refusal(
       'a secret’s name has only letters, digits and _; rename it, and give the variable its name in pod.yaml',
     )
   if (!isVariableName(name)) throw refusal('expected NAME=value')
+}
+
+function readValueLines(
+  valueStart: string,
+  lines: readonly string[],
+  index: number,
+  { refusal }: Reporter,
+): string[] {
+  if (!QUOTED.test(valueStart)) return [valueStart]
+  const valueLines = quotedLines(valueStart, lines, index)
+  if (valueLines === undefined) throw refusal('the quote is not closed at the end of the value')
+  return valueLines
 }
 
 function parseValue(written: string, { refusal }: Reporter): string {

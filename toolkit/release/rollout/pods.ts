@@ -142,33 +142,58 @@ export function latestOfEachReason(events: readonly Event[]): Event[] {
   return [...new Map(oldestFirst.map((event) => [event.reason, event])).values()]
 }
 
-/** @returns `undefined` for a healthy container. */
+/** Describes a container's failure as an obstacle to the rollout. A healthy container has none. */
 function describeContainer(pod: Pod, container: ContainerStatus): Obstacle | undefined {
   const health = classifyHealth(pod, container)
   if (health === 'healthy') return undefined
 
-  const { name, restartCount = 0 } = container
+  const { name } = container
   const symptoms = readSymptoms(container)
-  const { exit, reason, detail } = symptoms
   const failure = classifyFailure(container, symptoms)
-  const isSlowStart = failure === 'slow-start'
-  // Obstacles with one cause are shown once, so both kinds of pull failure share a cause.
-  const cause = PULL_FAILURES.includes(reason) ? 'pull' : `${exit?.exitCode} ${causeOf(detail)}`
-
-  const obstacle: Obstacle = {
-    // `deploy` gives up once an id has lasted for `patienceSeconds`. A slow start has its own id,
-    // so that its time does not count against a later crash.
-    id: `${idOf(pod)}/container/${name}/${isSlowStart ? 'slow' : 'down'}`,
+  return {
+    id: obstacleIdOf(pod, name, failure),
     container: name,
-    cause: `${name} ${cause}`,
-    text: quote(`Pod ${pod.metadata.name}, container ${name}: ${reason}, ${detail}`),
-    patienceSeconds: health === 'awaits-retry' && !isSlowStart ? RETRY_SECONDS : UNTIL_TIMEOUT,
+    cause: `${name} ${summarizeCause(symptoms)}`,
+    text: quote(
+      `Pod ${pod.metadata.name}, container ${name}: ${symptoms.reason}, ${symptoms.detail}`,
+    ),
+    patienceSeconds: choosePatience(health, failure),
+    ...suggestNextStep(failure, symptoms),
+    // `crashed` names the container whose log the user should read.
+    ...(failure === 'crash' && { crashed: name }),
+    ...attemptAwaitingRetry(container, health, symptoms),
   }
-  if (detail.includes(GUARD_FAILED)) obstacle.next = OLD_GUEST
-  else if (isSlowStart) obstacle.next = SLOW_START
-  if (failure === 'crash') obstacle.crashed = name
-  if (health === 'awaits-retry' && exit) obstacle.failedAttempt = restartCount
-  return obstacle
+}
+
+/** A slow start has its own id, so that its time does not count against a later crash. */
+const obstacleIdOf = (pod: Pod, containerName: string, failure: Failure): string =>
+  `${idOf(pod)}/container/${containerName}/${failure === 'slow-start' ? 'slow' : 'down'}`
+
+/** Obstacles with one cause are shown once, so both kinds of pull failure share a cause. */
+const summarizeCause = ({ exit, reason, detail }: Symptoms): string =>
+  PULL_FAILURES.includes(reason) ? 'pull' : `${exit?.exitCode} ${causeOf(detail)}`
+
+/** Chooses for how many seconds a container's failure may last before `deploy` gives up. */
+function choosePatience(health: Health, failure: Failure): number {
+  // A finished pod may be replaced, so rollout-obstacles.ts decides when to give up on it.
+  if (health === 'failed-for-good') return UNTIL_TIMEOUT
+  // A restarted container may stay up, and a slow pull may still finish.
+  if (health === 'restarted' || failure === 'slow-start') return UNTIL_TIMEOUT
+  return RETRY_SECONDS
+}
+
+function suggestNextStep(failure: Failure, { detail }: Symptoms): Pick<Obstacle, 'next'> {
+  if (detail.includes(GUARD_FAILED)) return { next: OLD_GUEST }
+  return failure === 'slow-start' ? { next: SLOW_START } : {}
+}
+
+/** The attempt's number lets a later poll see whether the kubelet has tried again. */
+function attemptAwaitingRetry(
+  { restartCount = 0 }: ContainerStatus,
+  health: Health,
+  { exit }: Symptoms,
+): Pick<Obstacle, 'failedAttempt'> {
+  return health === 'awaits-retry' && exit ? { failedAttempt: restartCount } : {}
 }
 
 /** `restarted`: not down now, but it may be between two crashes of a loop. */
@@ -227,10 +252,9 @@ function readSymptoms(container: ContainerStatus): Symptoms {
  * - `slow-start`: Kata timed out, but the guest goes on pulling a large image for a later attempt.
  * - `cannot-start`: the program did not run, for any other reason.
  */
-function classifyFailure(
-  container: ContainerStatus,
-  { exit, reason, detail }: Symptoms,
-): 'crash' | 'slow-start' | 'cannot-start' {
+type Failure = 'crash' | 'slow-start' | 'cannot-start'
+
+function classifyFailure(container: ContainerStatus, { exit, reason, detail }: Symptoms): Failure {
   // With StartError, the runtime failed before the program ran.
   if (exit && exit.reason !== 'StartError') return 'crash'
   if (TIMED_OUT.test(detail)) return PULL_FAILURES.includes(reason) ? 'cannot-start' : 'slow-start'

@@ -42,6 +42,7 @@ export type WatchDeps = {
 }
 
 /**
+ * Polls a rollout and prints its progress, until it succeeds, time runs out or `signal` aborts.
  * @param timeoutSeconds - Pods that are up by then still get the time to show that they stay up.
  * @returns The outcome, and the last pods that were seen.
  */
@@ -50,61 +51,78 @@ export async function watchRollout(
   timeoutSeconds: number,
   signal: AbortSignal,
 ): Promise<PodOutcome & { pods: readonly Pod[] }> {
-  const { seconds } = deps
-  const startedAt = seconds()
-  const podHistory = { uptimes: trackUptimes(deps.now), crashes: trackEarlierCrashes(deps.change) }
   const deadlines = trackDeadlines(timeoutSeconds)
-  const keyRecords = pollRecords(deps.readRecords, seconds)
   const printer = createObstaclePrinter(deps.onObstacle)
+  const pollRollout = createRolloutPoller(deps, deadlines, printer, signal)
 
-  const endsWatch = (verdict: RolloutVerdict, elapsed: number): boolean =>
-    isSuccess(verdict) || deadlines.isTimeUp(verdict, elapsed)
-
-  /** Decides from the cached key records. They may lack a recent grant, so two cases need fresh ones. */
-  async function decideAndRecheck(
-    observation: Observation,
-    elapsed: number,
-    hasPodStarted: boolean,
-  ): Promise<RolloutVerdict> {
-    const verdict = decide(deps.expected, observation, podHistory, keyRecords.latest())
-    const isKeyNewlyMissing =
-      verdict.status === 'no-key' && (hasPodStarted || verdict.obstacles.some(printer.isNew))
-    const endsUndeployed = endsWatch(verdict, elapsed) && verdict.status !== 'deployed'
-    if (isKeyNewlyMissing || endsUndeployed)
-      return decide(deps.expected, observation, podHistory, await keyRecords.readAnew())
-    return verdict
-  }
-
-  let scope: 'workload' | 'namespace' = 'workload'
+  let scope: Scope = 'workload'
   while (!signal.aborted) {
-    const polledAt = seconds()
-    keyRecords.refresh() // In the background.
-    const observation: Observation = await deps.observe(scope === 'namespace')
-    const awaitsVolume = isClusterState(observation) && (await isVolumePending(deps, observation))
-    if (signal.aborted) break
-
-    const elapsed = seconds() - startedAt
-    const { hasPodStarted } = updatePodHistory(podHistory, observation, elapsed, awaitsVolume)
-    // Key records from before a pod's start may lack its grant.
-    if (hasPodStarted) keyRecords.expire()
-    const verdict = await decideAndRecheck(observation, elapsed, hasPodStarted)
+    const nextPollAt = deps.seconds() + POLL_SECONDS
+    const poll: Poll | 'interrupted' = await pollRollout(scope)
+    if (poll === 'interrupted') break
+    const { verdict, elapsed, pods }: Poll = poll
     deadlines.recordObstacles(verdict.obstacles, elapsed)
 
-    // Another workload may still run an earlier release, so confirm a success with all the namespace's pods.
+    // A success must hold for the whole namespace, where another workload may still run an earlier release.
     if (isSuccess(verdict) && scope === 'workload') {
       scope = 'namespace'
       continue
     }
-    if (endsWatch(verdict, elapsed)) {
-      const pods = isClusterState(observation) ? observation.pods : []
+    if (isSuccess(verdict) || deadlines.isTimeUp(verdict, elapsed))
       return { status: verdict.status, reasons: explain(verdict, deadlines.isOverdue), pods }
-    }
 
     for (const obstacle of verdict.obstacles) printer.showOnce(obstacle)
     deps.onProgress(elapsed, verdict.summary)
-    await deps.sleep(Math.max(MIN_PAUSE_SECONDS, polledAt + POLL_SECONDS - seconds()))
+    await deps.sleep(Math.max(MIN_PAUSE_SECONDS, nextPollAt - deps.seconds()))
   }
   return { status: 'interrupted', reasons: [], pods: [] }
+}
+
+/** Whose pods a poll reads. */
+type Scope = 'workload' | 'namespace'
+type Poll = { verdict: RolloutVerdict; elapsed: number; pods: readonly Pod[] }
+
+/** Returns a function that reads the cluster once and gives a verdict. It caches the key records between calls. */
+function createRolloutPoller(
+  deps: WatchDeps,
+  deadlines: ReturnType<typeof trackDeadlines>,
+  printer: ObstaclePrinter,
+  signal: AbortSignal,
+): (scope: Scope) => Promise<Poll | 'interrupted'> {
+  const startedAt = deps.seconds()
+  const podHistory = { uptimes: trackUptimes(deps.now), crashes: trackEarlierCrashes(deps.change) }
+  const keyRecords = pollRecords(deps.readRecords, deps.seconds)
+
+  /** Cached records may lack a recent grant, so bad news is checked before the user sees it. */
+  function needsFreshRecords(
+    verdict: RolloutVerdict,
+    elapsed: number,
+    hasPodStarted: boolean,
+  ): boolean {
+    if (verdict.status === 'deployed') return false
+    const isKeyNewlyMissing =
+      verdict.status === 'no-key' && (hasPodStarted || verdict.obstacles.some(printer.isNew))
+    const endsWithoutConfirmedKey =
+      verdict.status === 'applied' || deadlines.isTimeUp(verdict, elapsed)
+    return isKeyNewlyMissing || endsWithoutConfirmedKey
+  }
+
+  return async (scope) => {
+    keyRecords.refresh() // The query runs in the background.
+    const observation = await deps.observe(scope === 'namespace')
+    const awaitsVolume = isClusterState(observation) && (await isVolumePending(deps, observation))
+    if (signal.aborted) return 'interrupted'
+
+    const elapsed = deps.seconds() - startedAt
+    const { hasPodStarted } = updatePodHistory(podHistory, observation, elapsed, awaitsVolume)
+    // A response from before a pod's start may lack its grant, so it must not stand in for a failed query.
+    if (hasPodStarted) keyRecords.expire()
+
+    let verdict = decide(deps.expected, observation, podHistory, keyRecords.latest())
+    if (needsFreshRecords(verdict, elapsed, hasPodStarted))
+      verdict = decide(deps.expected, observation, podHistory, await keyRecords.readAnew())
+    return { verdict, elapsed, pods: isClusterState(observation) ? observation.pods : [] }
+  }
 }
 
 const isClusterState = (observation: Observation): observation is ClusterState =>
