@@ -71,11 +71,15 @@ export function decryptResponse(
   const hashProblem = findHashProblem(request, response, activePartial, otherPartials)
   if (hashProblem !== undefined) return refuse(hashProblem)
 
-  // Go operators encrypt no hash, so the network could forge their environment and marks. Only
-  // without a hash is the chain's environment used: the newest release may not be this pod's.
+  // The hash authenticates the response. Go operators send no hash, so their environment and marks
+  // could be forged: the environment that the pod read from the chain is used, and no marks.
   const isAuthenticated = activePartial.responseHash !== undefined
-  const { encryptedEnv, publicEnv } = response
-  const environment = isAuthenticated ? { encryptedEnv, publicEnv } : request.environment
+  const environmentFromOperator = {
+    encryptedEnv: response.encryptedEnv,
+    publicEnv: response.publicEnv,
+  }
+  const environmentFromChain = request.environment
+  const environment = isAuthenticated ? environmentFromOperator : environmentFromChain
   if (environment === undefined)
     return refuse(
       'does not authenticate the release’s environment: for Go operators eigenx.toml needs chain.rpc_urls and operators.app_controller, and no epoch_log',

@@ -50,7 +50,8 @@ export type QuorumView = {
   /** How long a round may wait for busy operators. @default 360000 */
   maxRoundMs?: number
   /**
-   * From the chain. It counts only for operators that do not authenticate their response.
+   * The environment of the newest release on the chain. That release may not be this pod's, so it
+   * counts only for operators that do not authenticate their response.
    */
   environment?: EncodedEnvironment | undefined
 }

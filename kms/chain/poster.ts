@@ -228,7 +228,12 @@ type SendHistory = {
   wasUnderpriced: boolean
 }
 
-/** Each round signs, broadcasts, waits for a receipt, and then corrects the nonce or the fees. */
+type SendOutcome = ReturnType<typeof outcomeOf>
+
+/** What one round signs the transaction with, and how often the fees have been raised so far. */
+type Offer = { nonce: bigint; fees: Fees; raises: number }
+
+/** Signs and broadcasts the transaction in rounds, correcting its nonce or fees until it is mined. */
 async function sendUntilMined(
   context: Context,
   transaction: Transaction,
@@ -239,13 +244,12 @@ async function sendUntilMined(
   const { gas, feeCeiling } = terms
   const deadline = now() + context.giveUpAfterMs
 
-  let { nonce, fees } = terms
-  let raises = 0
+  let offer: Offer = { nonce: terms.nonce, fees: terms.fees, raises: 0 }
   const history: SendHistory = { acceptedFees: undefined, wasUnderpriced: false }
-  /** A set, because at the fee ceiling the transaction no longer changes. */
   const sentHashes = new Set<Hash32>()
 
   while (!signal.aborted && now() < deadline) {
+    const { nonce, fees } = offer
     const signed = await account.signTransaction({
       type: 'eip1559',
       chainId,
@@ -269,44 +273,51 @@ async function sendUntilMined(
       throw failed(what, `${cannotPay(context)}: it needs a balance of ${needed} ETH`)
     }
 
-    // A pending transaction gets time to be mined. Otherwise the next round follows after one poll.
-    const isPending = wasEverAccepted && outcome !== 'underpriced'
-    const waitMs = isPending ? context.replaceAfterMs : context.pollMs
-    const until = Math.min(now() + waitMs, deadline)
-    // Whatever the providers returned, an earlier transaction may have been mined meanwhile.
+    // The transaction of any round so far may be the one that is mined.
+    const until = Math.min(now() + receiptWaitMs(context, outcome, history), deadline)
     const mined = await waitForReceipt(context, [...sentHashes], until, signed)
     if (mined?.status === 'success') return mined.hash
     if (mined !== undefined) throw failed(what, 'its transaction reverted')
 
-    const cause = whyNotMined(outcome, history)
-    if (cause.kind === 'nonce-taken') throw failed(what, 'another transaction took its nonce')
-    if (cause.kind === 'nonce-stale') nonce = await readNonce(context, account.address, what)
-    if (cause.kind === 'raise-refused') fees = cause.acceptedFees
-    if (cause.kind === 'fee-too-low' && fees.maxFeePerGas < feeCeiling && raises < MAX_RAISES) {
-      raises++
-      fees = raiseFees(fees, feeCeiling)
-    }
+    offer = await correctOffer(context, offer, { outcome, history, feeCeiling }, what)
   }
   throw failed(what, signal.aborted ? 'it was aborted' : 'it was not mined in time')
 }
 
-type NotMined =
-  | { kind: 'nonce-taken' | 'nonce-stale' | 'fee-too-low' }
-  | { kind: 'raise-refused'; acceptedFees: Fees }
+/** How long a round waits for a receipt before the next round begins. */
+function receiptWaitMs(context: Context, outcome: SendOutcome, history: SendHistory): number {
+  // An underpriced transaction needs higher fees, so the next round follows after one poll.
+  if (outcome === 'underpriced') return context.pollMs
+  const wasEverAccepted = history.acceptedFees !== undefined
+  return wasEverAccepted ? context.replaceAfterMs : context.pollMs
+}
 
-/** Explains a round after which none of our transactions has a receipt. */
-function whyNotMined(
-  outcome: ReturnType<typeof outcomeOf>,
-  { acceptedFees, wasUnderpriced }: SendHistory,
-): NotMined {
+/** Chooses the next nonce and fees, after a round in which none of our transactions was mined. */
+async function correctOffer(
+  context: Context,
+  { nonce, fees, raises }: Offer,
+  {
+    outcome,
+    history,
+    feeCeiling,
+  }: { outcome: SendOutcome; history: SendHistory; feeCeiling: bigint },
+  what: string,
+): Promise<Offer> {
+  const { acceptedFees, wasUnderpriced } = history
   if (outcome === 'nonce-too-low') {
-    // A nonce that was too low from the start came from a provider that lags.
     const wasNonceUsable = acceptedFees !== undefined || wasUnderpriced
-    return { kind: wasNonceUsable ? 'nonce-taken' : 'nonce-stale' }
+    if (wasNonceUsable) throw failed(what, 'another transaction took its nonce')
+    // A nonce that was too low from the start came from a provider that lags.
+    return { nonce: await readNonce(context, context.account.address, what), fees, raises }
   }
+
+  // The providers refuse the raised fees, so the next round returns to the accepted ones.
   if (acceptedFees !== undefined && (outcome === 'refused' || outcome === 'no-funds'))
-    return { kind: 'raise-refused', acceptedFees }
-  return { kind: 'fee-too-low' }
+    return { nonce, fees: acceptedFees, raises }
+
+  const mayRaise = fees.maxFeePerGas < feeCeiling && raises < MAX_RAISES
+  if (!mayRaise) return { nonce, fees, raises }
+  return { nonce, fees: raiseFees(fees, feeCeiling), raises: raises + 1 }
 }
 
 /** The wei that a node requires before it accepts such a transaction of ours, which then costs less. */

@@ -84,10 +84,7 @@ export async function runDoctor(
   throw new EigenxError('KEY_NOT_READY', 'A check failed. Next:', {}, { hint })
 }
 
-/**
- * Builds the checklist. In each item, `done` means passed, and `next` is the advice if it failed.
- * Returns early at a failure that makes the later checks meaningless.
- */
+/** Builds the doctor's checklist, which ends early if the chain cannot be used. `done` means passed. */
 async function runChecks(
   deps: OrderDeps & { reader: ChainReader },
   config: KmsConfig,
@@ -96,38 +93,65 @@ async function runChecks(
   const { reader } = deps
   const rpc = await attempt('a quorum of RPC providers responds', () => reader.latestBlock())
   if (!rpc.done) return [rpc, ...checkProviders(reader, config)]
-  const supported = await attempt('the chain can host the epoch log', () =>
+
+  // The checklist shows this check only if it fails.
+  const chainSupport = await attempt('the chain can host the epoch log', () =>
     requireSupportedChain(reader),
   )
-  if (!supported.done) return [rpc, supported]
+  if (!chainSupport.done) return [rpc, chainSupport]
 
-  const logDeployed = await checkEpochLog(reader, config)
+  const setupChecks = await checkSetup(deps, config, keys)
+  return [rpc, ...setupChecks]
+}
+
+/** Checks the contracts and the signing key, and then the operator if they allow that. */
+async function checkSetup(
+  deps: OrderDeps & { reader: ChainReader },
+  config: KmsConfig,
+  keys: OperatorKeys,
+): Promise<ChecklistItem[]> {
+  // A missing epoch log is listed, but does not end the checklist.
+  const logDeployed = await checkEpochLog(deps.reader, config)
+
   const isAvsUnset = BigInt(config.contracts.avs) === 0n
-  if (isAvsUnset) return [rpc, logDeployed, NO_AVS]
-  const finalityProblems = await checkFinalState(reader, config)
-  if (finalityProblems.length > 0) return [rpc, logDeployed, ...finalityProblems]
+  if (isAvsUnset) return [logDeployed, NO_AVS]
+  const finalityProblems = await checkFinalState(deps.reader, config)
+  if (finalityProblems.length > 0) return [logDeployed, ...finalityProblems]
 
   const operatorSet = await deps.membership
     .current()
     .catch(refusalAsNothing('OPERATOR_SET_INVALID'))
   const wrongKey = findWrongSigningKey(operatorSet, { ...keys, address: config.operator.address })
   if (wrongKey !== undefined)
-    return [rpc, logDeployed, { done: false, text: wrongKey, next: USE_REGISTERED_KEY }]
+    return [logDeployed, { done: false, text: wrongKey, next: USE_REGISTERED_KEY }]
 
-  const registeredUrl = await checkRegisteredUrl(reader, config, operatorSet)
+  const urlChecks = await checkRegisteredUrl(deps.reader, config, operatorSet)
+  return checkOperator(deps, config, keys, logDeployed, urlChecks)
+}
+
+/** Checks the operator's process, membership and dependencies, and lists the given results among them. */
+async function checkOperator(
+  deps: OrderDeps & { reader: ChainReader },
+  config: KmsConfig,
+  keys: OperatorKeys,
+  logDeployed: ChecklistItem,
+  urlChecks: readonly ChecklistItem[],
+): Promise<ChecklistItem[]> {
+  const { reader } = deps
   const running = await checkRunning(deps, config, keys)
   const { keyAvailability, operation, report } = await checkService(deps, config)
   const logReadProblems = logDeployed.done ? await checkLogReading(deps, config, report) : []
-  const blockHeaders = await checkHeaders(reader, config)
+  const headerChecks = await checkHeaders(reader, config)
+
+  // An unreadable epoch log ends the checklist, without `keyAvailability` and `operation`.
   if (logReadProblems.length > 0) {
-    const providers = checkProviders(reader, config)
+    const providerChecks = checkProviders(reader, config)
     return [
-      rpc,
       logDeployed,
-      ...registeredUrl,
+      ...urlChecks,
       ...logReadProblems,
-      ...blockHeaders,
-      ...providers,
+      ...headerChecks,
+      ...providerChecks,
       running,
     ]
   }
@@ -140,27 +164,26 @@ async function runChecks(
   )
   const balance = await checkBalance(config, keys, memberCount)
   const { clockAndProviders, otherDependencies } = await checkDependencies(reader, config, report)
-  const appRegistry = await checkAppRegistry(reader, config)
-  const allowlist = isRegistered ? [] : await checkAllowlist(deps, keys.signer.operator)
-  const chainHistory = await checkHistory(reader, config)
-  const collateral = await checkCollateral(config)
+  const appRegistryChecks = await checkAppRegistry(reader, config)
+  const allowlistChecks = isRegistered ? [] : await checkAllowlist(deps, keys.signer.operator)
+  const historyChecks = await checkHistory(reader, config)
+  const collateralChecks = await checkCollateral(config)
 
   // The first failure in this list becomes the user's next step, so causes precede their effects.
   return [
-    rpc,
-    ...registeredUrl,
+    ...urlChecks,
     ...clockAndProviders,
     logDeployed,
-    ...appRegistry,
-    ...chainHistory,
-    ...blockHeaders,
+    ...appRegistryChecks,
+    ...historyChecks,
+    ...headerChecks,
     balance,
     running,
-    ...allowlist,
+    ...allowlistChecks,
     ...keyAvailability,
     ...joining,
     ...operation,
-    ...collateral,
+    ...collateralChecks,
     ...otherDependencies,
   ]
 }

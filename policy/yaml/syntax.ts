@@ -96,7 +96,8 @@ function* parseTokens(text: string, { refuse, countToken }: SyntaxContext): Gene
   for (const lexeme of new GoLexer().lex(text)) {
     const { offset } = parser
     const kind = classifyLexeme(lexeme, previous)
-    if (kind !== 'mark') {
+    // The lexer also emits control lexemes, which guide the parser and are not in the text.
+    if (kind !== 'control') {
       countToken()
       const index = findUnescaped(lexeme, kind)
       if (index >= 0) throw refuse('malformed', offset + index, describeCharacter(lexeme, index))
@@ -109,10 +110,7 @@ function* parseTokens(text: string, { refuse, countToken }: SyntaxContext): Gene
     if (isAmbiguousInBrackets(lexeme, kind, neighbours) && isInBrackets())
       throw refuse('malformed', offset, 'In brackets, quote this text or add a space')
 
-    // The dash of `[cat, -]` is text, so the parser first gets the mark that announces text.
-    const isLoneDash = kind === 'syntax' && lexeme === '-' && FLOW_DELIMITER.test(neighbours.after)
-    const markTokens = isLoneDash ? parser.next(CST.SCALAR) : []
-    for (const token of [...markTokens, ...parser.next(lexeme)]) {
+    for (const token of feedParser(parser, lexeme, kind, neighbours.after)) {
       if (token.type === 'error') throw refuse('malformed', token.offset, UNEXPECTED)
       yield token
     }
@@ -123,13 +121,26 @@ function* parseTokens(text: string, { refuse, countToken }: SyntaxContext): Gene
   yield* parser.end()
 }
 
-/** A mark is a signal from the lexer to the parser, and is not in the file. */
-type LexemeKind = 'mark' | 'unquoted-text' | 'quoted-text' | 'syntax'
+/** Gives the parser one lexeme, and returns the tokens that this completes. */
+function feedParser(
+  parser: Parser,
+  lexeme: string,
+  kind: LexemeKind,
+  nextCharacter: string,
+): CST.Token[] {
+  // Go reads a dash directly before a comma or bracket as text, as in `[cat, -]`. The control
+  // lexeme CST.SCALAR makes the parser do the same.
+  const isTextDash = kind === 'syntax' && lexeme === '-' && FLOW_DELIMITER.test(nextCharacter)
+  if (isTextDash) return [...parser.next(CST.SCALAR), ...parser.next(lexeme)]
+  return [...parser.next(lexeme)]
+}
+
+type LexemeKind = 'control' | 'unquoted-text' | 'quoted-text' | 'syntax'
 
 function classifyLexeme(lexeme: string, previous: string): LexemeKind {
-  // The mark CST.SCALAR announces a plain or block scalar.
+  // The control lexeme CST.SCALAR announces a plain or block scalar.
   if (previous === CST.SCALAR) return 'unquoted-text'
-  if ([CST.SCALAR, CST.DOCUMENT, CST.FLOW_END].includes(lexeme)) return 'mark'
+  if ([CST.SCALAR, CST.DOCUMENT, CST.FLOW_END].includes(lexeme)) return 'control'
   return /^["']/.test(lexeme) ? 'quoted-text' : 'syntax'
 }
 

@@ -92,7 +92,10 @@ const WAYS_IN: ReadonlySet<string> = new Set([
   'WORKING_DIRECTORY',
 ])
 
-/** @param files - The contents of pinned files, as far as they are known. */
+/**
+ * Assesses an initdata document: what its pods run, what the user must review, and why it cannot pass.
+ * @param files - The contents of pinned files, as far as they are known.
+ */
 export function toWorkload(
   { sha384, algorithm, digest, data }: Initdata,
   files: FileContents = new Map(),
@@ -103,15 +106,13 @@ export function toWorkload(
   const hasGuardedStart = findings.some(({ code }) => code === 'GUARDED_START')
   const guardTable = hasGuardedStart ? readGuardTable(data) : undefined
 
-  const runningContainers = resolveContainers(policy, config?.volume, guardTable, files)
-  // Users keep the hashes of reviews, and 0.6.0 hashed the policy's placeholder mounts. So if 0.6.0
-  // could release the volume, only `runs` shows the volume's real mounts.
-  const containers = isReviewedAsPlaceholder(config?.volume)
-    ? resolveContainers(policy, undefined, guardTable, files)
-    : runningContainers
-  const pod = podContextOf(containers, analysis, config)
-
-  const outlines = analysis?.containers.filter(({ isSandbox }) => !isSandbox) ?? []
+  const { containers, pod, containerDetails } = assessContainers(
+    analysis,
+    policy,
+    config,
+    guardTable,
+    files,
+  )
   const reportedFindings = findings
     .filter(({ code }) => !ASSESSED_BY_FIELD.has(code))
     .map(rewordForUsers)
@@ -123,9 +124,7 @@ export function toWorkload(
     ...listFileSettings(data, config),
   ]
 
-  const containerDetails = policy
-    ? runningContainers.flatMap((container) => describeContainer(container, pod))
-    : outlines.flatMap(outlineContainer)
+  // `runs` lists everything that decides what the pods run.
   const runs = [
     ...containerDetails,
     ...describePolicy(analysis, policy),
@@ -141,9 +140,7 @@ export function toWorkload(
   return {
     sha384: bytesToHex(sha384),
     digest: `${algorithm}:${bytesToHex(digest)}`,
-    images: outlines.map(
-      ({ image }) => image?.reference ?? 'an image that the policy does not name',
-    ),
+    images: listImages(analysis),
     containers,
     pod,
     settings,
@@ -156,16 +153,38 @@ export function toWorkload(
   }
 }
 
-/** The policy's containers as they start: with the mounts of `volume`, if given, and what the guard adds. */
-function resolveContainers(
+/** Returns the containers and their pod as reviews show them, and the details of what really starts. */
+function assessContainers(
+  analysis: PolicyAnalysis | undefined,
   policy: PolicyData | undefined,
-  volume: EigenxConfig['volume'],
+  config: EigenxConfig | undefined,
   guardTable: GuardTable | undefined,
   files: FileContents,
-): readonly Container[] {
-  const declared = policy?.containers ?? []
-  return applyGuard(markFillable(applyVolume(declared, volume)), guardTable, files)
+): { containers: readonly Container[]; pod: PodContext; containerDetails: Detail[] } {
+  // The policy declares placeholder mounts, which the guest replaces with the volume's mounts.
+  const withPlaceholders = policy?.containers ?? []
+  const withVolume = applyVolume(withPlaceholders, config?.volume)
+  const started = applyGuard(markFillable(withVolume), guardTable, files)
+
+  // Reviews of some volumes show the placeholders, because users have stored those reviews' hashes.
+  const reviewed = isReviewedAsPlaceholder(config?.volume)
+    ? applyGuard(markFillable(withPlaceholders), guardTable, files)
+    : started
+  const pod = podContextOf(reviewed, analysis, config)
+
+  const containerDetails = policy
+    ? started.flatMap((container) => describeContainer(container, pod))
+    : listOutlines(analysis).flatMap(outlineContainer)
+  return { containers: reviewed, pod, containerDetails }
 }
+
+const listOutlines = (analysis?: PolicyAnalysis): PolicyAnalysis['containers'] =>
+  analysis?.containers.filter(({ isSandbox }) => !isSandbox) ?? []
+
+const listImages = (analysis?: PolicyAnalysis): string[] =>
+  listOutlines(analysis).map(
+    ({ image }) => image?.reference ?? 'an image that the policy does not name',
+  )
 
 function podContextOf(
   containers: readonly Container[],

@@ -32,35 +32,38 @@ type DataFolder = { id: string; name: string; path: string | undefined }
 /** A source's absolute path, unless it depends on a variable whose value is unknown. */
 type PathOf = (id: string) => string | undefined
 
+/** Collects what a new conversion of a Compose file to pod.yaml must keep from the earlier ones. */
 export function earlierOf(app: App): Earlier {
-  const { lock, folder, manifest, sealed, mayPublish } = app
+  const { lock, folder, manifest, sealed: secretValues, mayPublish } = app
   if (lock === undefined) return adoptManifest(app)
 
   // pod.yaml has the user's edits. The lock file has the manifest as it was converted.
   const currentMounts = listMounts(manifest)
   const convertedMounts = listMounts(manifestOf(lock))
   const mountedByUser = currentMounts.filter(
-    ({ id }) => !convertedMounts.some((mount) => mount.id === id),
-  )
-  const sealedByConversion = listSealedFiles(convertedMounts)
-  const sealedByUser = listSealedFiles(currentMounts).filter(
-    (id) => !sealedByConversion.includes(id),
+    (current) => !convertedMounts.some((converted) => converted.id === current.id),
   )
 
-  // A source's id may have a variable of .env, as in `${STAGE}.conf`.
-  const variables = sealedDotenv(lock, sealed)
-  const pathOf: PathOf = (id) => pathOfId(folder, id, variables)
+  // The lock file spells local paths as the Compose file does, with variables: `${STAGE}.conf`.
+  const variables = sealedDotenv(lock, secretValues)
+  const pathOf: PathOf = (spelling) => pathOfId(folder, spelling, variables)
+  const { sealedFiles, sealedPaths } = locateSealedFiles(
+    lock,
+    convertedMounts,
+    currentMounts,
+    pathOf,
+  )
   const { pinned, dataPaths, dataFolderOf } = locateData(lock, convertedMounts, pathOf)
 
   return {
-    // Secrets keep their names, and are compared with their sealed values.
+    // Secrets keep the names in the lock file, and are compared with their sealed (encrypted) values.
     locked: lock.secrets,
-    sealed,
+    sealed: secretValues,
 
-    // Files stay sealed or public. A sealed file is recognized by its id or by its path.
-    sealedFiles: [...lock.sealedFiles, ...sealedByUser],
-    sealedPaths: lock.sealedFiles.flatMap((id) => pathOf(id) ?? []),
-    publicFiles: listPublicFiles(lock, folder, sealed),
+    // Files stay sealed or public.
+    sealedFiles,
+    sealedPaths,
+    publicFiles: listPublicFiles(lock, folder, secretValues),
     mayPublish,
 
     // Data keeps its place in the volume.
@@ -85,6 +88,24 @@ function adoptManifest({ manifest, used, sealed }: App): Earlier {
     dataFolderOf: (_, defaultFolder) =>
       mounts.some(({ subPath }) => subPath === defaultFolder) ? defaultFolder : undefined,
     mayPublish: false,
+  }
+}
+
+/** Lists the files that the lock file records as sealed, and those that the user sealed in pod.yaml. */
+function locateSealedFiles(
+  lock: Lock,
+  convertedMounts: readonly EarlierMount[],
+  currentMounts: readonly EarlierMount[],
+  pathOf: PathOf,
+): Required<Pick<Earlier, 'sealedFiles' | 'sealedPaths'>> {
+  const sealedBeforeEdits = listSealedFiles(convertedMounts)
+  const sealedByUser = listSealedFiles(currentMounts).filter(
+    (file) => !sealedBeforeEdits.includes(file),
+  )
+  return {
+    sealedFiles: [...lock.sealedFiles, ...sealedByUser],
+    // A file that the user sealed is known only as `CONTAINER:PATH`, so it has no local path.
+    sealedPaths: lock.sealedFiles.flatMap((file) => pathOf(file) ?? []),
   }
 }
 
