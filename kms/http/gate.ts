@@ -53,81 +53,103 @@ export type Gate = {
 }
 
 /**
- * At most `limit` requests run at once. One client gets at most `maxSlotsPerClient`, unless its
- * ticket is due. While others are queued, requests without a due ticket get at most half of the
- * slots.
+ * Creates a gate that runs at most `limit` requests at once, and sheds the others with a ticket for
+ * a position in a queue. A ticket is due once the queue's head has reached its position.
  * @param clock - Milliseconds.
  */
 export function createGate(limit: number, clock: () => number): Gate {
   const tickets = createTickets()
   const running = createCounts()
-  /** The queue's last position. */
-  let tail = 0
-  /** Tickets up to this position are due. */
-  let head = 0
-  /** Half of the slots are reserved for due tickets until `head` reaches this position. */
-  let reservedUntil = 0
-  let paceMs = INITIAL_PACE_MS
-  let headMovedAtMs = clock()
+  const queue = createQueue(clock, () => running.total() === 0)
   const nextPauseMs = createBackpressure(clock)
 
-  /** While the operator is idle the queue advances by the clock, past holders who did not return. */
-  const skipNoShows = (): void => {
-    if (running.total() > 0) return
-    const nowMs = clock()
-    const idleMs = Math.max(0, nowMs - headMovedAtMs)
-    head = Math.min(tail, head + idleMs / paceMs)
-    headMovedAtMs = nowMs
-  }
-
+  /** @returns The rejection to send, or `undefined` to admit the request. */
   const shed: Gate['shed'] = (client, position) => {
-    skipNoShows()
+    queue.advanceIfIdle()
 
-    const isDue = position !== undefined && position <= head
-    const isHalfReserved = head < reservedUntil
-    const usableSlots = isHalfReserved && !isDue ? limit / 2 : limit
-    const isFull = running.total() >= usableSlots
-    const isWithinQuota = isDue || running.of(client) < maxSlotsPerClient(limit)
+    const hasFreeSlot = running.total() < queue.usableSlots(limit, position)
+    const isWithinQuota = queue.isDue(position) || running.of(client) < maxSlotsPerClient(limit)
     // Several requests can present one ticket before the first of them takes its slot.
     const isSpent = position !== undefined && tickets.isSpent(position)
-    if (!isSpent && !isFull && isWithinQuota) return undefined
+    const isAdmitted = hasFreeSlot && isWithinQuota && !isSpent
+    if (isAdmitted) return undefined
 
     // A ticket holder keeps its position, and a newcomer joins the end of the queue.
-    const assigned = position ?? ++tail
-    // No slots are reserved for a client that only exceeds its own quota.
-    if (isFull) reservedUntil = Math.max(reservedUntil, assigned)
-    const positionsAhead = assigned - head
-    const seconds = Math.ceil((RETRY_FRACTION * positionsAhead * paceMs) / 1000)
+    const assigned = position ?? queue.join()
+    if (!hasFreeSlot) queue.reserveSlotsFor(assigned)
     return {
-      retryAfterSeconds: clamp(seconds, 1, MAX_RETRY_AFTER_SECONDS),
+      retryAfterSeconds: queue.retryAfterSeconds(assigned),
       ticket: tickets.issue(client, assigned),
     }
   }
 
+  /** Takes a slot. @returns A function that frees the slot. */
   const enter: Gate['enter'] = (client, position) => {
-    skipNoShows()
+    queue.advanceIfIdle()
     if (position !== undefined) tickets.spend(position)
-    tickets.forgetExpired(head)
+    tickets.forgetExpired(queue.head())
     running.add(client, 1)
-    return () => leave(client)
-  }
-
-  const leave = (client: string): void => {
-    running.add(client, -1)
-
-    const nowMs = clock()
-    // The pace is a moving average of these intervals. Clamped, so that a clock step cannot distort it.
-    const intervalMs = clamp(nowMs - headMovedAtMs, 1, 1000)
-    paceMs += (intervalMs - paceMs) / PACE_WINDOW
-    headMovedAtMs = nowMs
-    head = Math.min(tail, head + 1)
+    return () => {
+      running.add(client, -1)
+      queue.advanceByOne()
+    }
   }
 
   return {
-    positionOf: (client, ticket) => tickets.verify(client, ticket, head),
+    positionOf: (client, ticket) => tickets.verify(client, ticket, queue.head()),
     shed,
     enter,
-    backpressureMs: () => nextPauseMs(paceMs),
+    backpressureMs: () => nextPauseMs(queue.paceMs()),
+  }
+}
+
+/** Tracks the two ends of the queue, and how fast its head advances. */
+function createQueue(clock: () => number, isIdle: () => boolean) {
+  /** The queue's last position. */
+  let tail = 0
+  /** Tickets up to here are due. Idle time advances the head by fractions of a position. */
+  let head = 0
+  let headMovedAtMs = clock()
+  /** The estimated time that the head takes to advance by one position. */
+  let paceMs = INITIAL_PACE_MS
+  /** Half of the slots are reserved for due tickets until `head` reaches this position. */
+  let reservedUntil = 0
+
+  const isDue = (position?: number): boolean => position !== undefined && position <= head
+  const advance = (positions: number, nowMs: number): void => {
+    head = Math.min(tail, head + positions)
+    headMovedAtMs = nowMs
+  }
+
+  return {
+    head: (): number => head,
+    paceMs: (): number => paceMs,
+    isDue,
+    join: (): number => ++tail,
+    reserveSlotsFor: (position: number): void => {
+      reservedUntil = Math.max(reservedUntil, position)
+    },
+    usableSlots: (limit: number, position?: number): number =>
+      head < reservedUntil && !isDue(position) ? limit / 2 : limit,
+    retryAfterSeconds: (position: number): number => {
+      const seconds = Math.ceil((RETRY_FRACTION * (position - head) * paceMs) / 1000)
+      return clamp(seconds, 1, MAX_RETRY_AFTER_SECONDS)
+    },
+    /** The head follows the clock while no request runs, to pass holders who did not return. */
+    advanceIfIdle: (): void => {
+      if (!isIdle()) return
+      const nowMs = clock()
+      const idleMs = Math.max(0, nowMs - headMovedAtMs)
+      advance(idleMs / paceMs, nowMs)
+    },
+    /** Counts a completed request, and averages the time since the head last moved into the pace. */
+    advanceByOne: (): void => {
+      const nowMs = clock()
+      // The bounds keep a jump of the clock from distorting the average.
+      const intervalMs = clamp(nowMs - headMovedAtMs, 1, 1000)
+      paceMs += (intervalMs - paceMs) / PACE_WINDOW
+      advance(1, nowMs)
+    },
   }
 }
 

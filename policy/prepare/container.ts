@@ -79,6 +79,10 @@ export type ContainerContext = {
 /** A refused image has an empty digest, and gets no second refusal for an unknown command or user. */
 type ResolvedImage = { reference: string; digest: string; isRefused: boolean }
 
+/**
+ * Works out how a container will run, as its entry in the policy (`data`) and as the fields to
+ * replace in its manifest (`deployed`). `refuse` records a problem and returns.
+ */
 export function makeContainer(
   manifest: Manifest,
   container: PodContainer,
@@ -90,28 +94,22 @@ export function makeContainer(
   checkImageVariables(name, config, refuse)
 
   const environment = makeEnvironment(manifest, container, config?.env ?? [], refuse)
-  const { fixed, restated } = environment
-  // The manifest repeats (restates) the image's variables that a Service's address would replace.
-  const deployedEnv = [...(container.env ?? []), ...restated]
-
   const command = makeCommand(container, environment.expand, config)
   const { args } = command
   if (args.length === 0 && !image.isRefused) refuse('no-command', `${name}.command`)
-  const variableFields = describeVariables(environment, command)
-  const exec = listExecCommands({ ...container, env: deployedEnv }, refuse)
-  refuseNonText(name, [...args, ...exec.flat()], fixed, refuse)
+  environment.checkCommand(command)
+  const exec = listExecCommands(
+    { ...container, env: listDeployedEnv(container, environment) },
+    refuse,
+  )
+  refuseNonText(name, [...args, ...exec.flat()], environment.fixed, refuse)
 
   const user = findUser(pod, container, image, { config, refuse })
   const capabilities = planCapabilities(container, guardsTpm, refuse)
-  // The deployed manifest states these, so that the node sends what the policy expects.
-  const addedSecurity = {
-    ...user.implied,
-    ...(capabilities.deployed && { capabilities: capabilities.deployed }),
-  }
-  const securityContext = { ...container.securityContext, ...addedSecurity }
+  const deployedSecurity = completeSecurityContext(container, user, capabilities)
+  const securityContext = deployedSecurity ?? container.securityContext
 
   const qualified = qualifyImage(image.reference)
-  // The container's entry in policy_data.
   const data: JsonObject = {
     name,
     stage: findStage(pod, container),
@@ -119,31 +117,65 @@ export function makeContainer(
     ...(qualified !== image.reference && { qualified_image: qualified }),
     image_digest: image.digest,
     args,
-    ...variableFields,
+    ...describeVariables(environment),
     ...(exec.length > 0 && { exec }),
     cwd: container.workingDir ?? (config?.workingDir || '/'),
     user: { uid: user.uid, gid: user.gid, additional_gids: [...user.groups] },
     capabilities: [...capabilities.granted],
-    no_new_privileges: securityContext.allowPrivilegeEscalation === false,
-    readonly_root: securityContext.readOnlyRootFilesystem === true,
+    no_new_privileges: securityContext?.allowPrivilegeEscalation === false,
+    readonly_root: securityContext?.readOnlyRootFilesystem === true,
   }
 
   return {
     name,
     imageDigest: image.digest,
     registry: repositoryOf(image.reference),
-    env: Object.fromEntries(fixed),
+    env: Object.fromEntries(environment.fixed),
     user,
     commands: [args, ...exec],
     data,
-    // containerd passes the image reference to the guest as written, and the rules admit no tag
-    // beside a digest.
-    deployed: {
-      image: image.reference,
-      ...(Object.keys(addedSecurity).length > 0 && { securityContext }),
-      ...(restated.length > 0 && { env: deployedEnv }),
-    },
-    findings: reportContainer(manifest, container, { config, user, restated }),
+    deployed: describeDeployed(container, image, deployedSecurity, environment),
+    findings: reportContainer(manifest, container, { config, user, environment }),
+  }
+}
+
+/**
+ * kubelet sets variables such as `SHOP_PORT` for each Service (service links). They replace the
+ * image's variables of the same names, unless the manifest restates those.
+ */
+function listDeployedEnv(
+  { env }: PodContainer,
+  { restated }: Environment,
+): NonNullable<PodContainer['env']> {
+  return [...(env ?? []), ...restated]
+}
+
+/**
+ * Spells out the user and the capabilities, so that the node sends what the policy expects.
+ * @returns `undefined` if there is nothing to add.
+ */
+function completeSecurityContext(
+  container: PodContainer,
+  user: ContainerUser,
+  capabilities: ReturnType<typeof planCapabilities>,
+): PodContainer['securityContext'] {
+  const added = {
+    ...user.implied,
+    ...(capabilities.deployed && { capabilities: capabilities.deployed }),
+  }
+  return Object.keys(added).length > 0 ? { ...container.securityContext, ...added } : undefined
+}
+
+function describeDeployed(
+  container: PodContainer,
+  image: ResolvedImage,
+  securityContext: PodContainer['securityContext'],
+  environment: Environment,
+): PreparedContainer['deployed'] {
+  return {
+    image: image.reference,
+    ...(securityContext && { securityContext }),
+    ...(environment.restated.length > 0 && { env: listDeployedEnv(container, environment) }),
   }
 }
 
@@ -168,9 +200,9 @@ function findUser(
 }
 
 /** The fields of policy_data about variables. */
-function describeVariables(environment: Environment, command: Command): JsonObject {
+function describeVariables(environment: Environment): JsonObject {
   const { fixed, open, overridden } = environment
-  const { referenced, unreferenced } = environment.describeBootValues(command)
+  const { referenced, unreferenced } = environment.describeBootValues()
   return {
     env: [...fixed].map(([variable, value]) => `${variable}=${value}`),
     open_env: open,
@@ -196,13 +228,13 @@ function refuseNonText(
 type Resolved = {
   config: ImageConfig | undefined
   user: ContainerUser
-  restated: Environment['restated']
+  environment: Environment
 }
 
 function reportContainer(
   manifest: Manifest,
   { name, lifecycle }: PodContainer,
-  { config, user, restated }: Resolved,
+  { config, user, environment }: Resolved,
 ): Finding[] {
   const path = `pod.yaml#${name}`
   const findings: Finding[] = []
@@ -214,7 +246,8 @@ function reportContainer(
   if (user.uid !== 0 && user.groupsOfImage.length > 0)
     findings.push(finding('GROUPS_NOT_IN_MANIFEST', path, user.groupsOfImage.join(', ')))
 
-  for (const variable of restated) findings.push(reportRestated(manifest, name, variable.name))
+  for (const variable of environment.restated)
+    findings.push(reportRestated(manifest, name, variable.name))
   findings.push(...reportStopSignal(lifecycle?.stopSignal ?? config?.stopSignal, path))
   return findings
 }
@@ -236,6 +269,8 @@ function resolveImage(
 ): ResolvedImage {
   const path = `${name}.image`
   const { digest = '' } = parseImageReference(image) ?? {}
+  // The tag is dropped: containerd passes the reference to the guest as written, and the rules
+  // admit no tag beside a digest.
   if (isSha256Digest(digest))
     return { reference: `${repositoryOf(image)}@${digest}`, digest, isRefused: false }
   if (repositoryOf(image) === '') refuse('image-malformed', path, quote(image))

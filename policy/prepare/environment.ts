@@ -46,10 +46,16 @@ export type Environment = {
   restated: readonly { name: string; value: string }[]
   /** The manifest's variables in which `${sealed.NAME}` was written without an escape. */
   templates: ReadonlyMap<string, Value>
-  /** Expands one argument of the manifest's command. */
+} & CommandMethods
+
+/** Call `expand` on the whole command before the other two methods. */
+type CommandMethods = {
+  /** Expands one argument of the manifest's command, and records the boot values that it names. */
   expand: (text: string, path: string) => Value
+  /** Refuses a boot value as the program, and a `$(NAME)` that only the rules would expand. */
+  checkCommand: (command: Command) => void
   /** The shape that the rules require of each boot value, by whether a variable or the command refers to it. */
-  describeBootValues: (command: Command) => {
+  describeBootValues: () => {
     referenced: Readonly<Record<string, BootShape>>
     unreferenced: Readonly<Record<string, VariableShape>>
   }
@@ -74,7 +80,11 @@ export const DEFAULT_PATH = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/
 const SEALED_AFTER_BLANK = /^\s+sealed\.\S*\.ey/
 const REFERENCE = /\$\(([\w.-]+)\)/g
 
-/** @param imageEnv - `NAME=value` entries, which kubelet does not use for expansion. */
+/**
+ * Works out a container's environment variables from its manifest and its image. A variable is
+ * `fixed` if its value is known now, and `open` if the cluster sets it at boot, like the pod's IP.
+ * @param imageEnv - The image's `NAME=value` entries.
+ */
 export function makeEnvironment(
   manifest: Manifest,
   container: PodContainer,
@@ -86,27 +96,40 @@ export function makeEnvironment(
 
   const { ofManifest, expander } = readManifestVariables(manifest, container, refuse)
   const ofImage = readImageEnv(imageEnv)
+  const variables = mergeVariables(ofImage, ofManifest, refuse)
+  checkVariables(variables, expander, refuse)
+
+  // The deployed manifest must restate each image variable that Kubernetes could overwrite, such as
+  // `SHOP_PORT` if a Service is named `shop`.
   const restated = findRestated(manifest, ofImage, ofManifest)
   const deployedNames = [...ofManifest.keys(), ...restated.map(({ name }) => name)]
 
-  const { fixed, open, templates, bootReferences } = mergeVariables(ofImage, ofManifest, refuse)
-  if (!fixed.has('PATH') && !ofManifest.has('PATH')) fixed.set('PATH', DEFAULT_PATH)
-
-  // `referenced` has the boot values that variables refer to. `expand` adds those of the command.
-  const { expand, referenced } = expander
-  checkVariables(fixed, open, referenced, refuse)
-
   return {
-    fixed,
-    open: [...open.keys()].sort(),
+    fixed: variables.fixed,
+    open: [...variables.open.keys()].sort(),
     overridden: findOverridden(ofImage, deployedNames),
     restated,
-    templates,
+    // A template is a fixed variable that contains a secret's placeholder, `${sealed.NAME}`.
+    templates: variables.templates,
+    // These methods expand and check `$(NAME)` in the container's command.
+    ...createCommandMethods(variables, expander, refuse),
+  }
+}
+
+type MergedVariables = ReturnType<typeof mergeVariables>
+type Expander = ReturnType<typeof createExpander>
+
+/** `referenced` holds the boot values that variables name. `expand` adds those of the command. */
+function createCommandMethods(
+  variables: MergedVariables,
+  { expand, referenced }: Expander,
+  refuse: Refuse,
+): CommandMethods {
+  return {
     expand,
-    describeBootValues: (command) => {
-      const expectedCount = bootReferences + command.bootReferences
-      checkBootReferences(command.args, fixed, referenced, expectedCount, refuse)
-      const unreferenced = [...open].filter(([name]) => !referenced.has(name))
+    checkCommand: (command) => checkBootReferences(command, variables, referenced, refuse),
+    describeBootValues: () => {
+      const unreferenced = [...variables.open].filter(([name]) => !referenced.has(name))
       return {
         referenced: Object.fromEntries(referenced),
         unreferenced: Object.fromEntries(unreferenced.map(([name, { shape }]) => [name, shape])),
@@ -120,7 +143,7 @@ function readManifestVariables(
   manifest: Manifest,
   container: PodContainer,
   refuse: Refuse,
-): { ofManifest: ReadonlyMap<string, Variable>; expander: ReturnType<typeof createExpander> } {
+): { ofManifest: ReadonlyMap<string, Variable>; expander: Expander } {
   // The expander sees each variable once it is set, so a variable can refer to earlier ones.
   const ofManifest = new Map<string, Variable>()
   const expander = createExpander(manifest, ofManifest, refuse)
@@ -177,7 +200,7 @@ function mergeVariables(
   const fixed = new Map(ofImage)
   const open = new Map<string, ClusterValue>()
   const templates = new Map<string, Value>()
-  let bootReferences = 0
+  let bootReferenceCount = 0
 
   for (const [name, variable] of ofManifest)
     if (isBootValue(variable)) {
@@ -185,18 +208,19 @@ function mergeVariables(
       open.set(name, variable)
     } else {
       fixed.set(name, variable.text)
-      bootReferences += variable.bootReferences
+      bootReferenceCount += variable.bootReferences
       if (variable.placeholders > 0) templates.set(name, variable)
       if (variable.bootReferences > 0 && isSealed(variable.text))
         refuse('sealed-at-boot', `env.${name}`)
     }
-  return { fixed, open, templates, bootReferences }
+
+  if (!fixed.has('PATH') && !ofManifest.has('PATH')) fixed.set('PATH', DEFAULT_PATH)
+  return { fixed, open, templates, bootReferenceCount }
 }
 
 function checkVariables(
-  fixed: Environment['fixed'],
-  open: ReadonlyMap<string, ClusterValue>,
-  referenced: ReadonlyMap<string, BootShape>,
+  { fixed, open }: MergedVariables,
+  { referenced }: Expander,
   refuse: Refuse,
 ): void {
   for (const [name, text] of fixed)
@@ -210,21 +234,21 @@ function checkVariables(
     if (open.get(name)?.asReference !== shape) refuse('boot-value-ambiguous', `env.${name}`, name)
 }
 
-/** @param expectedCount - How many boot references kubelet will expand. */
 function checkBootReferences(
-  args: readonly string[],
-  fixed: Environment['fixed'],
+  command: Command,
+  { fixed, bootReferenceCount }: MergedVariables,
   referenced: ReadonlyMap<string, BootShape>,
-  expectedCount: number,
   refuse: Refuse,
 ): void {
   const namesIn = (text: string): string[] =>
     [...text.matchAll(REFERENCE)].flatMap(([, name = '']) => (referenced.has(name) ? name : []))
-  if (namesIn(args[0] ?? '').length > 0) refuse('boot-value-as-program', 'command')
+  if (namesIn(command.args[0] ?? '').length > 0) refuse('boot-value-as-program', 'command')
 
   // The rules would also expand a reference that kubelet leaves unexpanded.
   const lines = [...fixed].map(([name, text]) => `${name}=${text}`)
-  if ([...args, ...lines].flatMap(namesIn).length > expectedCount)
+  const expandedByRules = [...command.args, ...lines].flatMap(namesIn).length
+  const expandedByKubelet = bootReferenceCount + command.bootReferences
+  if (expandedByRules > expandedByKubelet)
     refuse('boot-value-ambiguous', 'env', [...referenced.keys()].join(') or $('))
 }
 

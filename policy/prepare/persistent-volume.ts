@@ -66,16 +66,20 @@ export type VolumeContext = {
   refuse: Refuse
 }
 
-/** A container's mount of a claim. `index` is as in `Mount`, and `at` is the path for refusals. */
+/** A container's mount of a claim. `index` is as in `Mount`, and refusals cite `manifestPath`. */
 type ClaimUse = {
   claim: Claim
   container: PodContainer
   index: number
   mount: NonNullable<PodContainer['volumeMounts']>[number]
-  at: string
+  manifestPath: string
 }
 
-/** @returns `undefined` if no container mounts a claim. */
+/**
+ * Rewrites a pod so that its guest VM, and not the host, mounts the pod's PersistentVolumeClaim.
+ * A refusal is recorded, not thrown, so planning continues after it.
+ * @returns `undefined` if no container mounts a claim.
+ */
 export function planPersistentVolume(
   manifest: Manifest,
   context: VolumeContext,
@@ -83,19 +87,23 @@ export function planPersistentVolume(
   const uses = listClaimUses(manifest)
   const [first] = uses
   if (first === undefined) return undefined
-  // A pod may mount only one claim: `checkClaimUses` refuses any other.
-  const { claim, at: path } = first
+  // The plan covers only the first claim. `checkClaimUses` records a refusal for any other.
+  const { claim, manifestPath } = first
+  const mounts = uses.filter((use) => use.claim === claim).map(describeMount)
 
   // The runtime attaches the claim's disk to the guest, unless a disk server has to serve it.
   const isAttached = !needsDiskServer(manifest.pod, claim, context)
   checkClaimUses(manifest.pod, uses, first, isAttached, context)
+  // Containers will request the disk through VISIBLE_CDI_DEVICES, so the user may not set it.
   refuseCdiVariable(manifest, context)
 
+  // Containers mount an empty placeholder instead of the claim. The guest puts the disk in its place.
   const names = { name: claim.volume, placeholder: nameOfPart(claim.volume, 'placeholder') }
-  const planDisk = isAttached ? planAttachedDisk : planServedDisk
-  const { pod, edits, findings, server } = planDisk(manifest, { claim, path, uses, names }, context)
-
   const placeholderVolume = { name: names.placeholder, emptyDir: MEMORY }
+
+  const disk = { claim, manifestPath, uses, names }
+  const planDisk = isAttached ? planAttachedDisk : planServedDisk
+  const { pod, edits, findings, server } = planDisk(manifest, disk, context)
   const mountingWorkload = server?.name ?? manifest.name
   return {
     pod: { ...pod, volumes: [...(pod.volumes ?? []), placeholderVolume] },
@@ -104,7 +112,7 @@ export function planPersistentVolume(
     ...(server && { server }),
     name: names.name,
     placeholder: names.placeholder,
-    mounts: uses.filter((use) => use.claim === claim).map(describeMount),
+    mounts,
     claim: recordClaim(manifest, claim, mountingWorkload),
   }
 }
@@ -112,7 +120,7 @@ export function planPersistentVolume(
 type Disk = {
   claim: Claim
   /** For refusals and findings. */
-  path: string
+  manifestPath: string
   uses: readonly ClaimUse[]
   names: Pick<PersistentVolume, 'name' | 'placeholder'>
 }
@@ -120,7 +128,7 @@ type DiskPlan = ClaimPlan & Pick<PersistentVolume, 'server'>
 
 function planAttachedDisk(
   manifest: Manifest,
-  { claim, path, uses, names }: Disk,
+  { claim, manifestPath: path, uses, names }: Disk,
   context: VolumeContext,
 ): DiskPlan {
   const plan = planAttachedClaim(manifest, claim, { ...context, path })
@@ -135,7 +143,7 @@ function planAttachedDisk(
 
 function planServedDisk(
   manifest: Manifest,
-  { claim, path, uses, names }: Disk,
+  { claim, manifestPath: path, uses, names }: Disk,
   context: VolumeContext,
 ): DiskPlan {
   const plan = planServedClaim(manifest, claim, { ...context, path })
@@ -148,7 +156,9 @@ function listClaimUses(manifest: Manifest): ClaimUse[] {
   return allContainers(manifest.pod).flatMap((container, index) =>
     (container.volumeMounts ?? []).flatMap((mount) => {
       const claim = claims.get(mount.name)
-      return claim ? [{ claim, container, index, mount, at: pathOf(container, mount) }] : []
+      return claim
+        ? [{ claim, container, index, mount, manifestPath: pathOf(container, mount) }]
+        : []
     }),
   )
 }
@@ -168,7 +178,7 @@ function checkClaimUses(
   { hasSidecar, refuse }: VolumeContext,
 ): void {
   const name = first.claim.volume
-  for (const { claim, container, mount, at } of uses) {
+  for (const { claim, container, mount, manifestPath: at } of uses) {
     if (claim !== first.claim) refuse('claim-second', at, quote(name))
     else if (isAttached && runsBeside(pod, container, first.container)) refuse('claim-shared', at)
     if (!isSubPath(mount.subPath)) refuse('claim-sub-path', `${at}.subPath`)
@@ -176,9 +186,10 @@ function checkClaimUses(
   }
 
   const mountCount = uses.filter(({ claim }) => claim === first.claim).length
-  if (mountCount > MAX_MOUNTS) refuse('claim-many-mounts', first.at, MAX_MOUNTS)
-  if (!VOLUME_NAME.test(name)) refuse('field-invalid', first.at, 'A volume’s name is a DNS label')
-  if (hasSidecar) refuse('claim-helper-sidecar', first.at)
+  if (mountCount > MAX_MOUNTS) refuse('claim-many-mounts', first.manifestPath, MAX_MOUNTS)
+  if (!VOLUME_NAME.test(name))
+    refuse('field-invalid', first.manifestPath, 'A volume’s name is a DNS label')
+  if (hasSidecar) refuse('claim-helper-sidecar', first.manifestPath)
 }
 
 /** Replaces each mount of a claim with the placeholder, and requests the container's CDI device. */

@@ -52,24 +52,25 @@ type Context = Pick<RewrittenPod, 'configOf' | 'hasSidecar'> & {
   refuse: Refuse
 }
 
+/**
+ * Adds the persistent volume, the request for the guard and the helper sidecar to a pod, and works
+ * out how each container will run.
+ *
+ * The guard is a program in the guest VM that checks each container before it starts. A container
+ * requests that check either with a device or with a marker, which is a prefix to its command.
+ * @returns `pod` has every addition except markers. With markers, the pod is `markerPlan.pod`.
+ */
 export function rewritePod(parsed: Manifest, input: ToolkitInput, refuse: Refuse): RewrittenPod {
   const hasSidecar = input.helperImage !== undefined
   const configOf = ({ image }: PodContainer) => ownValue(input.imageConfigs, image)
   const context = { input, configOf, hasSidecar, refuse }
 
-  const manifest = { ...parsed, pod: input.editPod?.(parsed.pod) ?? parsed.pod }
-  checkPod(manifest.pod, refuse, input.allowExecProbes === true)
-  checkHostAliases(manifest.pod, refuse, input.guardedStart === true && input.pinHosts === true)
-
+  const manifest = editAndCheck(parsed, context)
   const volume = planVolume(manifest, context)
   const guard = planGuard(context)
-  // A variable requests CDI devices, so the user may not set it. A volume's plan has checked that.
-  if (guard.request === 'device' && !volume) refuseCdiVariable(manifest, context)
+  const pod = assemblePod(manifest, volume, guard.request, context)
 
-  const pod = addDeviceAndHelper(volume?.pod ?? manifest.pod, guard.request, input)
-  const names = allContainers(pod).map(({ name }) => name)
-  if (new Set(names).size !== names.length) refuse('names-twice', 'spec.containers')
-
+  // `containers` are as they will run. `unmarked` are the same containers without markers.
   const { unmarked, markerPlan, containers } = resolveAndMark(
     { ...manifest, pod },
     guard.request,
@@ -77,6 +78,14 @@ export function rewritePod(parsed: Manifest, input: ToolkitInput, refuse: Refuse
   )
   const app = findAppContainer(containers, context)
   return { pod, configOf, volume, guard, markerPlan, unmarked, containers, app, hasSidecar }
+}
+
+/** Applies the caller's `editPod`, if any, and checks the resulting pod. */
+function editAndCheck(parsed: Manifest, { input, refuse }: Context): Manifest {
+  const manifest = { ...parsed, pod: input.editPod?.(parsed.pod) ?? parsed.pod }
+  checkPod(manifest.pod, refuse, input.allowExecProbes === true)
+  checkHostAliases(manifest.pod, refuse, input.guardedStart === true && input.pinHosts === true)
+  return manifest
 }
 
 /** @returns `undefined` without a persistent volume. The plan's `pod` has the volume's mounts. */
@@ -102,15 +111,27 @@ function planGuard({ input, refuse }: Context): RewrittenPod['guard'] {
   return { request: input.guardedStart === true ? 'marker' : 'device', toml }
 }
 
-/** Adds the guard's device and the helper's container, each only if it is asked for. */
-function addDeviceAndHelper(
-  pod: Pod,
+/** Builds the pod with the volume, the guard's device and the helper sidecar, each if asked for. */
+function assemblePod(
+  manifest: Manifest,
+  volume: PersistentVolume | undefined,
   guardRequest: GuardRequest,
-  { helperImage, files }: ToolkitInput,
+  context: Context,
 ): Pod {
-  const withoutHelper = guardRequest === 'device' ? requestGuardDevice(pod) : pod
-  if (helperImage === undefined) return withoutHelper
-  return addHelper(withoutHelper, helperImage, files['eigenx.toml'] ?? '')
+  const { helperImage, files } = context.input
+  let pod = volume?.pod ?? manifest.pod
+
+  if (guardRequest === 'device') {
+    // Containers request the device through VISIBLE_CDI_DEVICES, so the user may not set it.
+    // `planVolume` has already checked this for a pod with a volume.
+    if (volume === undefined) refuseCdiVariable(manifest, context)
+    pod = requestGuardDevice(pod)
+  }
+  if (helperImage !== undefined) pod = addHelper(pod, helperImage, files['eigenx.toml'] ?? '')
+
+  const names = allContainers(pod).map(({ name }) => name)
+  if (new Set(names).size !== names.length) context.refuse('names-twice', 'spec.containers')
+  return pod
 }
 
 function resolveAndMark(

@@ -177,7 +177,8 @@ function findBlockedMountPoint(
 }
 
 /**
- * Replaces the mount of a folder with a mount for each of its files, where a `SplitReason` applies.
+ * Replaces the mount of a folder, such as a ConfigMap, with a mount for each of its files, where
+ * mounting the whole folder would be unsafe or would block another mount.
  * Appends to `findings`. `refuse` records a problem and returns; the mount then stays as it is.
  */
 export function splitFiles(
@@ -187,19 +188,21 @@ export function splitFiles(
   refuse: Refuse,
 ): Pod {
   const volumes = new Map((pod.volumes ?? []).map((volume) => [volume.name, volume]))
-  const { files, opensSealed } = context
 
   return mapMounts(pod, (container, mount) => {
     const volume = volumes.get(mount.name)
-    // kata-agent unseals nothing in a memory volume, or in the service account's token.
-    if (volume === undefined || isInMemory(volume) || isToken(mount, volumes)) return [mount]
-    // An emptyDir on disk has no known files to mount one by one.
-    if (opensSealed && isScratch(volume)) refuse('sealed-in-volume', `spec.volumes.${volume.name}`)
+    if (volume === undefined || isAlwaysMountedWhole(mount, volumes)) return [mount]
+
+    checkDiskEmptyDir(volume, context, refuse)
+
+    // Only a volume of files, such as a ConfigMap or a Secret, can be split.
     if (!isFiles(volume)) return [mount]
 
     // The mount's subPath, or `/` for the whole volume.
     const part = partOf(mount)
-    const mountedFiles = (files.get(mount.name) ?? []).filter(({ path }) => isWithin(path, part))
+    const mountedFiles = (context.files.get(mount.name) ?? []).filter(({ path }) =>
+      isWithin(path, part),
+    )
     const isSingleFile = part !== '/' && mountedFiles.every(({ path }) => path === part)
     if (isSingleFile) return [mount]
 
@@ -214,6 +217,19 @@ export function splitFiles(
     findings.push(reportSplit(container, mount, mainReason))
     return mountEachFile(container, mount, mountedFiles)
   })
+}
+
+/** kata-agent unseals nothing in a memory volume, or in the service account's token. */
+function isAlwaysMountedWhole(mount: VolumeMount, volumes: ReadonlyMap<string, Volume>): boolean {
+  return isInMemory(volumes.get(mount.name)) || isToken(mount, volumes)
+}
+
+/**
+ * Refuses an emptyDir on disk if kata-agent unseals files, because the agent would also unseal a
+ * file that the host put there. Splitting cannot prevent that: an emptyDir has no known files.
+ */
+function checkDiskEmptyDir(volume: Volume, { opensSealed }: SplitContext, refuse: Refuse): void {
+  if (opensSealed && isScratch(volume)) refuse('sealed-in-volume', `spec.volumes.${volume.name}`)
 }
 
 /** Why a folder cannot be mounted whole. The file's header explains each case. */
