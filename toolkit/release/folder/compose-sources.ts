@@ -68,16 +68,14 @@ export function formatInit({ folder, lock }: LockedApp): string {
 }
 
 /**
- * Compares each source (a path as the lock file records it) with its entry (what is on disk now).
- * A source's id is its path with the variables of .env unexpanded.
- * @param sealed - Absent if the user cannot open the secrets.
+ * Compares the Compose file and its sources (the files and folders that it uses) with the lock file.
+ * @param sealed - The app's decrypted secrets, if the user can open them.
  */
 export async function compareSources(
   io: Io,
   app: LockedApp,
   sealed: OpenVariables | undefined,
 ): Promise<Comparison> {
-  const { folder, lock } = app
   const result: Comparison = {
     changed: [],
     unchanged: [],
@@ -86,62 +84,92 @@ export async function compareSources(
     uncopied: [],
     edited: [],
   }
+  await recordComposeFile(io, app, result)
 
-  const text = await readComposeText(io, app)
-  const compose = join(folder, lock.file)
-  if (text === undefined)
-    result.unread.push(lock.file === '-' ? 'the Compose file, which came from a pipe' : compose)
-  else if (fingerprint(text) === lock.fingerprint) result.unchanged.push(compose)
-  else result.changed.push(compose)
-
-  const composeFolder = resolve(folder, lock.folder)
-  const variables = sealedDotenv(lock, sealed?.values ?? new Map())
-  const lockedIds = new Set(lock.sources.map(({ id }) => id))
-  // The sources are sorted by id, so `conf` is in this list before the loop reaches `conf/app.ini`.
-  const presentFolders: string[] = []
-  for (const source of lock.sources.filter(({ id }) => id !== DOTENV)) {
-    const { id, kind } = source
-    const isFile = kind === 'public' || kind === 'private'
-    const path = pathOfId(composeFolder, id, variables)
+  // A folder comes before its files, so it is in this list by the time they are compared.
+  const presentFolders: Source[] = []
+  for (const { source, path, label } of locateSources(app, sealed)) {
     if (path === undefined) {
-      // The id has a variable whose value is unknown.
-      if (isFile) result.unread.push(id)
+      record(label, classifyUnread(source), result)
       continue
     }
 
-    const entry = await readEntry(io, folder, path)
-    // A path with a variable would show the variable's value.
-    const name = hasVariable(id) ? id : fromHere(path)
-    if (entry.kind === 'missing') {
-      // A checkout may lack a whole mount. Only a file that has left its folder counts as an edit.
-      const isDeleted = kind === 'public' && presentFolders.some((parent) => isBelow(id, parent))
-      if (isDeleted) result.changed.push(name)
-      else if (isFile) result.unread.push(name)
-      continue
+    const onDisk = await readEntry(io, app.folder, path)
+    if (onDisk.kind === 'missing') {
+      record(label, classifyMissing(source, presentFolders), result)
+    } else if (source.kind === 'folder' && onDisk.kind === 'folder') {
+      presentFolders.push(source)
+      const newFiles = await listNewFiles(io, app, source, path, onDisk.names)
+      for (const file of newFiles) result.changed.push(join(label, file))
+    } else {
+      record(label, classifyPresent(app.lock, source, onDisk, sealed), result)
     }
-
-    if (kind === 'folder' && entry.kind === 'folder') {
-      presentFolders.push(id)
-      // Its known files are sources of their own, so only new files count here.
-      const newNames = entry.names.filter((child) => !lockedIds.has(childId(id, child)))
-      for (const child of await listMountable(io, folder, path, newNames))
-        result.changed.push(join(name, child))
-    }
-
-    const classification = compareEntry(lock, source, entry, sealed)
-    if (classification?.list === 'edited')
-      result.edited.push({ file: name, secrets: classification.secrets })
-    else if (classification) result[classification.list].push(name)
   }
   return result
+}
+
+async function recordComposeFile(io: Io, app: LockedApp, result: Comparison): Promise<void> {
+  const { folder, lock } = app
+  const text = await readComposeText(io, app)
+  const path = join(folder, lock.file)
+  if (text === undefined)
+    result.unread.push(lock.file === '-' ? 'the Compose file, which came from a pipe' : path)
+  else if (fingerprint(text) === lock.fingerprint) result.unchanged.push(path)
+  else result.changed.push(path)
+}
+
+/**
+ * Gives each source but .env its path, and a label for messages. A source's id is its path with the
+ * variables unexpanded, so `path` is `undefined` if the value of such a variable is unknown.
+ */
+function locateSources(
+  { folder, lock }: LockedApp,
+  sealed: OpenVariables | undefined,
+): { source: Source; path: string | undefined; label: string }[] {
+  const composeFolder = resolve(folder, lock.folder)
+  const variables = sealedDotenv(lock, sealed?.values ?? new Map())
+  const sources = lock.sources.filter(({ id }) => id !== DOTENV)
+  return sources.map((source) => {
+    const path = pathOfId(composeFolder, source.id, variables)
+    // A label must not show a variable's value, which may be secret.
+    const label = path === undefined || hasVariable(source.id) ? source.id : fromHere(path)
+    return { source, path, label }
+  })
 }
 
 /** The list of a `Comparison` in which a source belongs. */
 type Classification =
   { list: Exclude<keyof Comparison, 'edited'> } | { list: 'edited'; secrets: string[] }
 
+function record(
+  label: string,
+  classification: Classification | undefined,
+  result: Comparison,
+): void {
+  if (classification?.list === 'edited')
+    result.edited.push({ file: label, secrets: classification.secrets })
+  else if (classification) result[classification.list].push(label)
+}
+
+/** A source that cannot be found is reported only if it was a file. */
+const classifyUnread = ({ kind }: Source): Classification | undefined =>
+  kind === 'public' || kind === 'private' ? { list: 'unread' } : undefined
+
+/**
+ * A checkout may lack the private files, or a whole mount. So a missing source counts as changed
+ * only if it is a public file in a mounted folder that is present.
+ */
+function classifyMissing(
+  source: Source,
+  presentFolders: readonly Source[],
+): Classification | undefined {
+  const isDeleted =
+    source.kind === 'public' && presentFolders.some((folder) => isBelow(source.id, folder.id))
+  return isDeleted ? { list: 'changed' } : classifyUnread(source)
+}
+
 /** For a source that exists on disk. @returns `undefined` if there is nothing to report. */
-function compareEntry(
+function classifyPresent(
   lock: Lock,
   source: Source,
   entry: Exclude<Entry, { kind: 'missing' }>,
@@ -178,16 +206,19 @@ const isFolder = (entry: Entry): boolean =>
 
 const hasVariable = (id: string): boolean => id.includes('${')
 
-/** Those of the names in the folder at `path` that a conversion would find too. */
-async function listMountable(
+/** Lists those `names` in the folder at `path` that the lock file lacks and a conversion would find. */
+async function listNewFiles(
   io: Io,
-  appFolder: string,
+  app: LockedApp,
+  folder: Source,
   path: string,
   names: readonly string[],
 ): Promise<string[]> {
+  const lockedIds = new Set(app.lock.sources.map(({ id }) => id))
   const found: string[] = []
   for (const name of names) {
-    const entry = await readEntry(io, appFolder, join(path, name))
+    if (lockedIds.has(childId(folder.id, name))) continue
+    const entry = await readEntry(io, app.folder, join(path, name))
     if (entry.kind !== 'missing') found.push(name)
   }
   return found

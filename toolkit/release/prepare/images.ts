@@ -1,7 +1,7 @@
 /** Collects the configuration of a pod's images, from the command line or their registries. @module */
 
 import { posix } from 'node:path'
-import { parseImageReference } from '../../../policy/image.ts'
+import { type ImageReference, parseImageReference } from '../../../policy/image.ts'
 import { listClaims } from '../../../policy/prepare/claims.ts'
 import type { ImageConfig } from '../../../policy/prepare/container.ts'
 import { type Manifest, parsePod } from '../../../policy/prepare/pod.ts'
@@ -19,60 +19,99 @@ export const IMAGE_CONFIG = { field: 'the configuration of an image', maxBytes: 
 
 export type PodImages = {
   manifest: Manifest
-  /** Keyed by the image with its digest, or as written if its tag stays unresolved. An image that neither source knows is left out. */
+  /** Keyed by the image with its digest, or as written if it stays unpinned. An image that neither source knows is left out. */
   imageConfigs: Record<string, ImageConfig>
   /** Image as written -> image with its digest, for those that had none. */
   resolved: Map<string, string>
-  /** The current digests of the tags that stay unresolved. */
+  /** Image that stays unpinned -> the digest that its refusal suggests. */
   tagDigests: Record<string, string>
 }
 
-/** @param sidecar - The HTTPS sidecar, which the manifest's text lacks. */
+/**
+ * Parses the pod's manifest, and collects the digest and the configuration of each of its images.
+ * @param sidecar - The HTTPS sidecar, which is added to the pod of `podYaml`.
+ */
 export async function readImages(
   io: Io,
   podYaml: string,
   options: ImageOptions,
   sidecar?: Pick<HttpsPlan, 'editPod' | 'imageConfigs'>,
 ): Promise<PodImages> {
-  const imageConfigs = {
+  const givenConfigs = {
     ...sidecar?.imageConfigs,
     ...(await readGivenConfigs(io, options.imageConfig ?? [])),
   }
-  const givenNames = Object.keys(imageConfigs)
-
   const manifest = parseWithSidecar(podYaml, options, sidecar)
-  const containers = listContainers(manifest, options.withHelper)
-  const volumePaths = listVolumePaths(manifest)
+  const images = listImages(manifest, options.withHelper, Object.keys(givenConfigs))
 
-  const tagDigests: Record<string, string> = {}
-  const resolved = new Map<string, string>()
-  for (const image of new Set(containers.map((container) => container.image))) {
-    const reference = parseImageReference(image)
-    if (reference === undefined) continue
-
-    // For an image with only a tag, the registry gives the digest: redis:7 is pinned as redis:7@sha256:….
-    const hasOnlyTag = reference.digest === undefined
-    const imageAtTag = hasOnlyTag ? await io.readImage(reference) : undefined
-    const digest = reference.digest ?? imageAtTag?.digest
-    if (digest === undefined) continue
-    const pinned = hasOnlyTag ? `${image}@${digest}` : image
-
-    // A configuration that was given, or already read, needs no download.
-    const knownConfig = imageConfigs[findGivenName(image, givenNames) ?? pinned]
-    if (hasOnlyTag && options.resolveTags !== true) {
-      // An unresolved tag is refused later, so its layers are not worth a download.
-      tagDigests[image] = digest
-      const config = knownConfig ?? imageAtTag?.config
-      if (config !== undefined) imageConfigs[image] = config
-      continue
-    }
-
-    if (hasOnlyTag) resolved.set(image, pinned)
-    const details = chooseLayerDetails(image, containers, volumePaths)
-    const config = knownConfig ?? (await io.readImage({ ...reference, digest }, details))?.config
-    if (config !== undefined) imageConfigs[pinned] = config
+  const result: PodImages = {
+    manifest,
+    imageConfigs: givenConfigs,
+    resolved: new Map(),
+    tagDigests: {},
   }
-  return { manifest, imageConfigs, resolved, tagDigests }
+  for (const image of images) {
+    if (image.reference.digest !== undefined) await addPinnedImage(io, image, result)
+    else if (options.resolveTags === true) await pinAndAddImage(io, image, result)
+    else await addUnpinnedImage(io, image, result)
+  }
+  return result
+}
+
+type Image = {
+  name: string
+  reference: ImageReference
+  /** The name under which `--image-config` or the sidecar gives this image's configuration. */
+  givenName: string | undefined
+  layerDetails: Parameters<Io['readImage']>[1]
+}
+
+/** Lists each image of the pod once, and skips names that are not valid image references. */
+function listImages(
+  manifest: Manifest,
+  helperImage: string | undefined,
+  givenNames: readonly string[],
+): Image[] {
+  const containers = listContainers(manifest, helperImage)
+  const volumePaths = listVolumePaths(manifest)
+  const names = new Set(containers.map((container) => container.image))
+  return [...names].flatMap((name) => {
+    const reference = parseImageReference(name)
+    if (reference === undefined) return []
+    const layerDetails = chooseLayerDetails(name, containers, volumePaths)
+    return [{ name, reference, givenName: findGivenName(name, givenNames), layerDetails }]
+  })
+}
+
+/** Adds the configuration of an image with a digest, and downloads it unless `result` has it. */
+async function addPinnedImage(io: Io, image: Image, result: PodImages): Promise<void> {
+  const knownConfig = result.imageConfigs[image.givenName ?? image.name]
+  const config = knownConfig ?? (await io.readImage(image.reference, image.layerDetails))?.config
+  if (config !== undefined) result.imageConfigs[image.name] = config
+}
+
+/** Asks the registry for the tag's digest, and adds redis:7 as redis:7@sha256:…. */
+async function pinAndAddImage(io: Io, image: Image, result: PodImages): Promise<void> {
+  const digest = (await io.readImage(image.reference))?.digest
+  if (digest === undefined) return
+
+  const name = `${image.name}@${digest}`
+  result.resolved.set(image.name, name)
+  await addPinnedImage(io, { ...image, name, reference: { ...image.reference, digest } }, result)
+}
+
+/**
+ * Adds an image that `prepareRelease` will refuse, because its name has no digest. The refusal
+ * suggests the tag's digest, and uses the configuration to check the rest of the container.
+ */
+async function addUnpinnedImage(io: Io, image: Image, result: PodImages): Promise<void> {
+  const inRegistry = await io.readImage(image.reference)
+  if (inRegistry?.digest === undefined) return
+  result.tagDigests[image.name] = inRegistry.digest
+
+  const pinnedName = `${image.name}@${inRegistry.digest}`
+  const config = result.imageConfigs[image.givenName ?? pinnedName] ?? inRegistry.config
+  if (config !== undefined) result.imageConfigs[image.name] = config
 }
 
 /** A configuration given for redis:7 also counts for redis:7@sha256:…, as `deploy` pins it. */

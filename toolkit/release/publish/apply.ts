@@ -28,7 +28,7 @@ import type { CheckOptions } from './checks.ts'
 import { type FolderOptions, readLiveApp } from './facts.ts'
 import type { KeyService } from './key-service.ts'
 import { confirmSteps, releaseSteps } from './transactions.ts'
-import { type OnWait, releaseFinal, type WaitResult, waitFor } from './wait.ts'
+import { createReleaseCheck, type OnWait, type WaitResult, waitFor } from './wait.ts'
 
 export type SendOptions = ChainOptions &
   SignerOptions & {
@@ -188,7 +188,7 @@ async function waitAndConfirm(
   const result = await waitFor(
     io,
     chain,
-    releaseFinal(chain, content, timelockPatience),
+    createReleaseCheck(chain, content, timelockPatience),
     timeout,
     onWait,
   )
@@ -202,7 +202,7 @@ async function waitAndConfirm(
   const unsigned = await send(io, chain, releases, options, async (latestReleases) =>
     confirmSteps(chain, latestReleases, content),
   )
-  return unsigned ?? waitFor(io, chain, releaseFinal(chain, content), secondsLeft, onWait)
+  return unsigned ?? waitFor(io, chain, createReleaseCheck(chain, content), secondsLeft, onWait)
 }
 
 /** @returns The transactions instead, if another wallet has to send them. */

@@ -75,29 +75,37 @@ export async function waitFor(
 }
 
 /**
- * The check with which `waitFor` waits until the release is current in a final block.
- * An upgrade is first pending, and becomes current when it is confirmed. A timelock delays that.
- * @param patienceSeconds - The longest timelock to wait for. If absent, no timelock ends the wait.
+ * Builds the check that `waitFor` repeats until `release` is the app's current release in a final block.
+ * @param patienceSeconds - The wait ends early if a timelock delays the release by more than this.
+ * The default is to keep waiting.
  */
-export function releaseFinal(
+export function createReleaseCheck(
   chain: AppChain,
   release: ReleaseContent,
   patienceSeconds?: number,
 ): Check {
   return async (view, mayProvidersLag) => {
-    const { pending, current, abi, timelock } = view.releases
+    const { pending, current, abi } = view.releases
     const content = publishable(release, abi)
     const newest = pending ?? current
     if (!isSame(newest, content)) return explainMissingRelease(view, mayProvidersLag)
 
-    // A timelocked copy of the current release, which withdraws an upgrade, needs no confirmation.
-    const isTimelockedCopy = timelock?.pending !== undefined && isSame(current, content)
-    if (pending === undefined || isTimelockedCopy) return checkFinality(view, content)
+    if (!needsConfirmation(view, content)) return checkFinality(view, content)
 
     if (timelockEndsWait(view, patienceSeconds, mayProvidersLag))
       return { status: 'timelocked', view }
     return describeWait(chain, view.releases)
   }
+}
+
+/** Whether `content`, the app's newest release, must still be confirmed to become current. */
+function needsConfirmation({ releases }: ReleaseView, content: ReleaseContent): boolean {
+  if (releases.pending === undefined) return false
+
+  // A rollback overwrites an unwanted pending upgrade with a copy of the current release.
+  // Confirming that copy would change nothing, so its timelock is not worth the wait.
+  const isTimelocked = releases.timelock?.pending !== undefined
+  return !(isTimelocked && isSame(releases.current, content))
 }
 
 /** Operators serve a release once it is final, unless the app is not started. */

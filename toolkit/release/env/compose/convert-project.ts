@@ -69,48 +69,74 @@ export const credentialTest = (
   }
 }
 
+/**
+ * Converts a Compose project to a pod, and reads the files and images that the conversion needs.
+ * The result may ask whether a mounted file is secret: its `withAnswers` takes the user's replies.
+ */
 export async function convertProject(io: Io, input: ProjectInput): Promise<Converted> {
-  const { app, setup, env, owners, ...options } = input
-  const folder = resolve(app, setup.folder)
-  const root = resolve(app, setup.root)
-  const file = setup.file === '-' ? 'standard input' : join(app, setup.file)
+  const opened = await openProject(io, input)
+  return attemptConversion(io, input, opened)
+}
 
+/** `project` reads from `files`, `images` and `answers`, which grow from one attempt to the next. */
+type OpenProject = {
+  project: Project
+  files: ProjectFiles
+  images: ProjectImages
+  answers: Map<string, Answer>
+}
+
+/** Reads .env, and builds the `Project` that `convertCompose` takes. */
+async function openProject(io: Io, input: ProjectInput): Promise<OpenProject> {
+  const { app: appFolder, setup, env, owners, ...options } = input
+  const composeFolder = resolve(appFolder, setup.folder)
+  const initFolder = resolve(appFolder, setup.root)
+
+  const dotenvPath = join(composeFolder, DOTENV)
   const dotenv: Entry = env
     ? { kind: 'file', bytes: env.bytes }
-    : await readEntry(io, app, join(folder, DOTENV))
-  const files = new ProjectFiles(new Map([[join(folder, DOTENV), dotenv]]))
+    : await readEntry(io, appFolder, dotenvPath)
+  const files = new ProjectFiles(new Map([[dotenvPath, dotenv]]))
   const images = new ProjectImages()
   const answers = new Map(setup.answers)
 
   const base: Omit<Project, 'controlsApp'> = {
     ...setup,
     ...options,
-    file,
-    folder,
+    file: setup.file === '-' ? 'standard input' : join(appFolder, setup.file),
+    folder: composeFolder,
     // Mounts may come from where `init` ran, but a whole home folder does not count as the project.
-    roots: root === homedir() ? [folder] : [folder, root],
+    roots: initFolder === homedir() ? [composeFolder] : [composeFolder, initFolder],
     entry: (path) => files.request(path),
     answerOf: (path) => answers.get(path),
     image: (name, withUsers) => images.request(name, withUsers),
   }
-  const project = addCredentialTest(base, dotenv, owners)
-
-  async function withAnswers(newAnswers: Answers): Promise<Converted> {
-    for (const [path, answer] of newAnswers) answers.set(path, answer)
-    const attempt = await convertUntilAllRead(io, input, project, files, images)
-    return { ...attempt, file, images: images.whichWereRead(), answers, withAnswers }
-  }
-  return withAnswers(new Map())
+  const controlsApp = credentialTest(parseDotenv(base, dotenv), owners)
+  return { project: { ...base, controlsApp }, files, images, answers }
 }
 
-/** The test for credentials, such as the owner's key, needs .env. So .env is parsed without the test. */
-function addCredentialTest(
+/** Converts with the answers given so far. The caller can add answers and retry with `withAnswers`. */
+async function attemptConversion(
+  io: Io,
+  input: ProjectInput,
+  opened: OpenProject,
+): Promise<Converted> {
+  const { project, files, images, answers } = opened
+  const attempt = await convertUntilAllRead(io, input, project, files, images)
+
+  const withAnswers = (newAnswers: Answers): Promise<Converted> => {
+    for (const [path, answer] of newAnswers) answers.set(path, answer)
+    return attemptConversion(io, input, opened)
+  }
+  return { ...attempt, file: project.file, images: images.whichWereRead(), answers, withAnswers }
+}
+
+/** Parses .env without `controlsApp`, the test for credentials, because that test is built from .env. */
+function parseDotenv(
   project: Omit<Project, 'controlsApp'>,
   dotenv: Entry,
-  owners: readonly string[],
-): Project {
-  const variables = new Reader({ ...project, controlsApp: () => false }).variablesIn(dotenv, DOTENV)
-  return { ...project, controlsApp: credentialTest(variables, owners) }
+): ReadonlyMap<string, string> {
+  return new Reader({ ...project, controlsApp: () => false }).variablesIn(dotenv, DOTENV)
 }
 
 /**
