@@ -23,31 +23,30 @@ import { createLog } from '../telemetry/log.ts'
 import { connect } from './calls.ts'
 import type { MainThreadApi, PodRequest, ThreadData, WorkerApi } from './threads.ts'
 
-type MainThread = ReturnType<typeof connect<MainThreadApi, Partial<WorkerApi>>>
+type MainThread = ReturnType<typeof connect<MainThreadApi, WorkerApi>>
 
 const now = (): number => Date.now()
 
-/** Connects to the main thread, starts the services that requests need, and reports `ready`. */
 async function start({ config }: ThreadData): Promise<void> {
   if (parentPort === null) throw new RangeError('this module must run in a worker thread')
   // The main thread has already logged what the collateral folders hold.
   const log = createLog({ level: 'silent', destination: { write: () => undefined } })
   const anchors = await readAnchors(config.development)
 
-  // `api` holds the methods that the main thread can call. Each is added once its service exists.
-  const api: Partial<WorkerApi> = {}
-  const main = connect<MainThreadApi, Partial<WorkerApi>>(parentPort, api)
+  // The main thread calls these only after `ready` at the end, so they may use what is made below.
+  const api: WorkerApi = {
+    handle: (request) => handleRequest(request, deps, main),
+    addCrls: (lists) => lists.forEach(seenCrls.learn),
+    refresh: () => Promise.all([snp.refresh(), tdx?.refresh()]),
+  }
+  const main = connect<MainThreadApi, WorkerApi>(parentPort, api)
 
-  // The threads share the certificate revocation lists (CRLs) that they see.
-  // `asEvent` calls the main thread without waiting for a result.
+  // These services read the vendors' collateral, and share its certificate revocation lists (CRLs)
+  // with the other threads. `asEvent` calls the main thread without waiting for a result.
   const seenCrls = createSeenCrls((list) => void main.shareCrl.asEvent(list))
-  api.addCrls = (lists) => lists.forEach(seenCrls.learn)
-
-  // These services read the vendors' collateral for AMD SEV-SNP and Intel TDX evidence.
   const input = { config, anchors, log, now, seen: seenCrls }
   const snp = await startSnpService(input)
   const tdx = await startTdxService(input)
-  api.refresh = () => Promise.all([snp.refresh(), tdx?.refresh()])
 
   const decision: DecisionDeps = {
     settings: decisionSettings(config),
@@ -61,8 +60,6 @@ async function start({ config }: ThreadData): Promise<void> {
     chain: chainThrough(main, config),
   }
   const deps = secretsDepsOf(main, config, decision)
-  api.handle = (request) => handleRequest(request, deps, main)
-
   await main.ready.asEvent()
 }
 
