@@ -104,7 +104,7 @@ async function runChecks(
   return [rpc, ...setupChecks]
 }
 
-/** Checks the contracts and the signing key, and then the operator if they allow that. */
+/** Checks the contracts and the signing key, then the operator, unless a failure ends the checklist. */
 async function checkSetup(
   deps: OrderDeps & { reader: ChainReader },
   config: KmsConfig,

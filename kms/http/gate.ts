@@ -67,16 +67,21 @@ export function createGate(limit: number, clock: () => number): Gate {
   const shed: Gate['shed'] = (client, position) => {
     queue.advanceIfIdle()
 
-    const hasFreeSlot = running.total() < queue.usableSlots(limit, position)
-    const isWithinQuota = queue.isDue(position) || running.of(client) < maxSlotsPerClient(limit)
-    // Several requests can present one ticket before the first of them takes its slot.
+    // During a backlog, half of the slots are reserved for requests whose ticket is due.
+    const isDue = queue.isDue(position)
+    const usableSlots = queue.hasBacklog() && !isDue ? limit / 2 : limit
+    const hasFreeSlot = running.total() < usableSlots
+    const isWithinQuota = isDue || running.of(client) < maxSlotsPerClient(limit)
+    // A ticket admits only one request. Another request with the same ticket gets it back, still
+    // spent. `positionOf` ignores a spent ticket, so that request retries as a newcomer.
     const isSpent = position !== undefined && tickets.isSpent(position)
     const isAdmitted = hasFreeSlot && isWithinQuota && !isSpent
     if (isAdmitted) return undefined
 
     // A ticket holder keeps its position, and a newcomer joins the end of the queue.
     const assigned = position ?? queue.join()
-    if (!hasFreeSlot) queue.reserveSlotsFor(assigned)
+    // The backlog lasts until every request that found no free slot is due.
+    if (!hasFreeSlot) queue.extendBacklogTo(assigned)
     return {
       retryAfterSeconds: queue.retryAfterSeconds(assigned),
       ticket: tickets.issue(client, assigned),
@@ -113,7 +118,7 @@ function createQueue(clock: () => number, isIdle: () => boolean) {
   /** The estimated time that the head takes to advance by one position. */
   let paceMs = INITIAL_PACE_MS
   /** Half of the slots are reserved for due tickets until `head` reaches this position. */
-  let reservedUntil = 0
+  let backlogEnd = 0
 
   const isDue = (position?: number): boolean => position !== undefined && position <= head
   const advance = (positions: number, nowMs: number): void => {
@@ -126,11 +131,10 @@ function createQueue(clock: () => number, isIdle: () => boolean) {
     paceMs: (): number => paceMs,
     isDue,
     join: (): number => ++tail,
-    reserveSlotsFor: (position: number): void => {
-      reservedUntil = Math.max(reservedUntil, position)
+    extendBacklogTo: (position: number): void => {
+      backlogEnd = Math.max(backlogEnd, position)
     },
-    usableSlots: (limit: number, position?: number): number =>
-      head < reservedUntil && !isDue(position) ? limit / 2 : limit,
+    hasBacklog: (): boolean => head < backlogEnd,
     retryAfterSeconds: (position: number): number => {
       const seconds = Math.ceil((RETRY_FRACTION * (position - head) * paceMs) / 1000)
       return clamp(seconds, 1, MAX_RETRY_AFTER_SECONDS)

@@ -81,13 +81,20 @@ const SEND = `
   )
   SELECT pg_notify($3, 'mail') FROM sent`
 
-/** @throws STORE_UNAVAILABLE, STORE_CORRUPT */
+/**
+ * Opens the store that an operator's replicas share, and creates its tables if they are missing.
+ *
+ * One replica, the leader, holds a lease, and the others are followers. Each new lease has a higher
+ * number, its term. Some writes require the leader, and succeed only in the current term.
+ * @throws STORE_UNAVAILABLE, STORE_CORRUPT
+ */
 export async function openPostgresStore(input: PostgresStoreInput): Promise<SharedStore> {
   const sealer = createSealer(input)
   const inOrder = createQueue()
   const setId = toHex(domainSeparator(input.domain)).slice(2, 10)
   const schema = `eigenx_tee_${input.operator.slice(2).toLowerCase()}_${setId}`
 
+  // Replicas signal each other with PostgreSQL's NOTIFY. `notices` routes the incoming signals.
   const notices = createNotices()
   const connection = createConnection(input, schema, notices.dispatch)
   const { query, begin, end, close } = connection
@@ -96,17 +103,19 @@ export async function openPostgresStore(input: PostgresStoreInput): Promise<Shar
     query(STATEMENTS[statement].replaceAll('?', '$'), parameters)
 
   const leadership = createLeadership(connection, inOrder, schema, input.name)
-  /** Of the open transaction. `inOrder` allows only one at a time. */
-  let isLeaderCommit = false
+  // `begin` sets this flag, and `commit` reads it. The engines of all terms can share the flag,
+  // because `inOrder` runs one transaction at a time.
+  let transactionRequiresLeader = false
   const engineForTerm = (term: number): Engine => ({
     begin: async (writes) => {
       await begin()
-      isLeaderCommit = writes.some(requiresLeader)
-      if (isLeaderCommit) await leadership.requireStillLeader(term)
+      transactionRequiresLeader = writes.some(requiresLeader)
+      if (transactionRequiresLeader) await leadership.requireStillLeader(term)
     },
     commit: async () => {
       await end('COMMIT')
-      if (isLeaderCommit) leadership.countCommit()
+      // The database counts these commits too. If the counts differ, a failover may have lost some.
+      if (transactionRequiresLeader) leadership.countCommit()
     },
     rollback: () => end('ROLLBACK'),
     run,
@@ -119,7 +128,7 @@ export async function openPostgresStore(input: PostgresStoreInput): Promise<Shar
     await guard(async () => {
       await begin()
       await createTables(query, schema)
-      // Refuses the store of another operator, set or sealing key.
+      // `claim` refuses the store of another operator, set or sealing key.
       await claim({ run, all: run }, input, sealer)
       await end('COMMIT')
     })
@@ -128,20 +137,22 @@ export async function openPostgresStore(input: PostgresStoreInput): Promise<Shar
     throw error
   }
 
-  // No lease has term 0, so this store cannot make a leader's commit.
+  // No lease has term 0, so this store rejects every write that requires the leader.
   const followerStore = storeForTerm(0)
   return {
     ...followerStore,
+    // The leader calls `in(term)` to get a store that accepts its writes during that term.
     in: storeForTerm,
     lead: leadership.lead,
     resign: leadership.resign,
     close: async () => {
-      // Resign, so that the others need not wait for the lease to expire. Best effort.
+      // A leader tries to resign, so that the followers need not wait for its lease to expire.
       const term = leadership.ownTerm()
       if (term > 0) await leadership.resign(term).catch(() => undefined)
       await inOrder(close)
     },
-    ...createMail(connection, inOrder, schema, notices.awaiting),
+    // Followers forward messages to the leader through a table. Each response returns as a notice.
+    ...createForwardingMethods(connection, inOrder, schema, notices.responseHandlers),
     watch: notices.watch,
   }
 }
@@ -149,7 +160,7 @@ export async function openPostgresStore(input: PostgresStoreInput): Promise<Shar
 /** Routes the notices of the NOTIFY channel. */
 function createNotices() {
   /** By the id of a forwarded message, who waits for the leader's response. */
-  const awaiting = new Map<string, (response: string) => void>()
+  const responseHandlers = new Map<string, (response: string) => void>()
   let watcher: Parameters<SharedStore['watch']>[0] = () => undefined
 
   const watch: SharedStore['watch'] = (callback) => {
@@ -158,10 +169,10 @@ function createNotices() {
   /** A notice is empty after a commit, `mail` for a forwarded message, or `<id> <response>`. */
   const dispatch = (notice: string): void => {
     const [subject = '', response] = notice.split(' ')
-    if (response !== undefined) awaiting.get(subject)?.(response)
+    if (response !== undefined) responseHandlers.get(subject)?.(response)
     else watcher(subject === 'mail' ? 'mail' : 'commit')
   }
-  return { awaiting, watch, dispatch }
+  return { responseHandlers, watch, dispatch }
 }
 
 /** This replica's side of the lease. */
@@ -211,24 +222,24 @@ function createLeadership(
 }
 
 /** Followers `forward` peer messages, and the leader responds in `serveForwarded`. */
-function createMail(
+function createForwardingMethods(
   { query }: Connection,
   inOrder: Queue,
   schema: string,
-  awaiting: Map<string, (response: string) => void>,
+  responseHandlers: Map<string, (response: string) => void>,
 ): Pick<SharedStore, 'forward' | 'serveForwarded'> {
   return {
     forward: async (message) => {
       const id = randomUUID()
       const response = new Promise<string | undefined>((resolve) => {
-        awaiting.set(id, resolve)
+        responseHandlers.set(id, resolve)
         setTimeout(resolve, TIMEOUT_MS, undefined).unref()
       })
       try {
         const sent = await inOrder(() => query(SEND, [id, message, schema]))
         return sent.length === 0 ? undefined : await response
       } finally {
-        awaiting.delete(id)
+        responseHandlers.delete(id)
       }
     },
     serveForwarded: async (reply) => {

@@ -78,22 +78,39 @@ type Refusal = { operator: string; reason: string }
 /** `possibleRefusals`: the operator may refuse the guest, depending on its host or on an unread policy. */
 type Refusals = { certainRefusals: Refusal[]; possibleRefusals: Refusal[] }
 
-/** For each guest image: how many share holders serve it, and how many of those may fail. */
+/** Works out, for each guest image, how many share holders serve it and how many of them may fail. */
 function assessGuests(committee: Committee, facts: GuestFacts): GuestView[] {
-  const { reference, policies, isNetworkFile, nowSeconds } = facts
-  const { threshold } = committee
-  const guests = listGuests(reference, nowSeconds)
-
-  // An operator with stricter host requirements, such as a TCB floor, serves only some hosts.
-  const comparison = { baseline: isNetworkFile ? reference : undefined, threshold, nowSeconds }
-  const stricterByPlatform = new Map<GuestPlatform, Map<string, string>>()
-  for (const platform of new Set(guests.map((guest) => guest.platform)))
-    stricterByPlatform.set(platform, findStricterOperators(policies, platform, comparison))
+  const guests = listGuests(facts.reference, facts.nowSeconds)
+  // An operator that demands more of a host than other operators do may refuse a guest on some hosts.
+  const stricterOperators = findStricterOperatorsByPlatform(guests, committee, facts)
 
   return guests.map((guest) => {
-    const refusals = findRefusals(guest, facts, stricterByPlatform.get(guest.platform))
+    const refusals = findRefusals(guest, facts, stricterOperators.get(guest.platform))
     return assessGuest(guest, refusals, committee, facts)
   })
+}
+
+/** Maps an operator's address to the name of its first setting that is stricter than expected. */
+type SettingByOperator = Map<string, string>
+
+/**
+ * Finds the operators whose host requirements, such as a minimum TCB, are stricter than expected.
+ * A value is expected if `threshold` operators share it, since they can serve a key by themselves.
+ */
+function findStricterOperatorsByPlatform(
+  guests: readonly Guest[],
+  { threshold }: Committee,
+  { reference, policies, isNetworkFile, nowSeconds }: GuestFacts,
+): Map<GuestPlatform, SettingByOperator> {
+  // The network file states a policy for all operators, so its values are expected too. Without
+  // that file, `reference` is only the observer's own policy, which binds nobody else.
+  const baseline = isNetworkFile ? reference : undefined
+  const comparison = { baseline, threshold, nowSeconds }
+
+  const byPlatform = new Map<GuestPlatform, SettingByOperator>()
+  for (const platform of new Set(guests.map((guest) => guest.platform)))
+    byPlatform.set(platform, findStricterOperators(policies, platform, comparison))
+  return byPlatform
 }
 
 /** The enabled guests that have not ended, each once. */

@@ -49,7 +49,7 @@ export type Draft = {
 
 export function draftRelease(parsed: Manifest, input: ToolkitInput, refuse: Refuse): Draft {
   const rewritten = rewritePod(parsed, input, refuse)
-  const { pod, volume, containers, app, guard } = rewritten
+  const { unmarkedPod: pod, volume, containers, app, guard } = rewritten
   const hasGuardedStart = guard.request === 'marker'
   const guest = planGuest(parsed, rewritten, input, refuse)
   const { files, sealed, volumes } = guest
@@ -98,7 +98,15 @@ function planGuest(
   input: ToolkitInput,
   refuse: Refuse,
 ): GuestPlan {
-  const { pod, configOf, volume, guard, markerPlan, containers, hasSidecar } = rewritten
+  const {
+    unmarkedPod: pod,
+    configOf,
+    volume,
+    guard,
+    markerPlan,
+    containers,
+    hasSidecar,
+  } = rewritten
   const hasGuardedStart = guard.request === 'marker'
   const sealed = containers.flatMap(({ name, env }) =>
     Object.entries(env).flatMap(([variable, value]) =>
@@ -151,7 +159,7 @@ function planGuest(
 type HostPermissions = { imageCount: number; allowsReading: boolean; allowsSwap: boolean }
 
 function listFindings(
-  { pod, containers, unmarked, hasSidecar, guard }: RewrittenPod,
+  { unmarkedPod: pod, containers, unmarkedContainers, hasSidecar, guard }: RewrittenPod,
   { files, volumes, ports, volumeFindings, guarded, hasCredentials }: GuestPlan,
   input: ToolkitInput,
   { imageCount, allowsReading, allowsSwap }: HostPermissions,
@@ -176,7 +184,7 @@ function listFindings(
     ...(imageCount > 1 && !allowsSwap
       ? [finding('SEVERAL_IMAGES', 'pod.yaml#spec.containers', imageCount)]
       : []),
-    ...unmarked.flatMap((item) => findHostScripts(item, unpinnedMounts(item.name))),
+    ...unmarkedContainers.flatMap((item) => findHostScripts(item, unpinnedMounts(item.name))),
     ...(hasSidecar ? HELPER_NEEDS : []),
     ...(hasCredentials ? checkCredentials(files, hasSidecar) : []),
   ]

@@ -82,7 +82,8 @@ const REFERENCE = /\$\(([\w.-]+)\)/g
 
 /**
  * Works out a container's environment variables from its manifest and its image. A variable is
- * `fixed` if its value is known now, and `open` if the cluster sets it at boot, like the pod's IP.
+ * `fixed` if its text is known now, apart from references to values that the cluster sets at boot.
+ * It is `open` if it is such a value itself, like the pod's IP.
  * @param imageEnv - The image's `NAME=value` entries.
  */
 export function makeEnvironment(

@@ -16,7 +16,7 @@ import type { PolicyMount, VolumePlan } from './volumes.ts'
 
 /** @returns The line for the guard's table; empty without the setting. */
 export function planHelperAccess(
-  { pod, configOf }: RewrittenPod,
+  { unmarkedPod: pod, configOf }: RewrittenPod,
   { mounts }: VolumePlan,
   { helperAccess, declaredPortsOnly, files }: PrepareInput,
   refuse: Refuse,

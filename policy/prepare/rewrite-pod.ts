@@ -32,14 +32,14 @@ import type { Refuse } from './refusals.ts'
 type GuardRequest = 'none' | 'device' | 'marker'
 
 export type RewrittenPod = {
-  /** Without markers. */
-  pod: Pod
+  /** The pod before guarded start. `markerPlan.pod` is the pod after it. */
+  unmarkedPod: Pod
   configOf: (container: PodContainer) => ImageConfig | undefined
   volume: PersistentVolume | undefined
   /** `toml` begins the guard's table in eigenx.toml; it is empty without the guard. */
   guard: { request: GuardRequest; toml: string }
   markerPlan: GuardedStart | undefined
-  unmarked: readonly PreparedContainer[]
+  unmarkedContainers: readonly PreparedContainer[]
   /** As they will run: with their markers, if any. */
   containers: readonly PreparedContainer[]
   app: PreparedContainer | undefined
@@ -53,12 +53,14 @@ type Context = Pick<RewrittenPod, 'configOf' | 'hasSidecar'> & {
 }
 
 /**
- * Adds the persistent volume, the request for the guard and the helper sidecar to a pod, and works
- * out how each container will run.
+ * Rewrites a pod to use the persistent volume, the helper sidecar and the guard, and works out how
+ * each container will run.
  *
  * The guard is a program in the guest VM that checks each container before it starts. A container
  * requests that check either with a device or with a marker, which is a prefix to its command.
- * @returns `pod` has every addition except markers. With markers, the pod is `markerPlan.pod`.
+ * @returns `unmarkedPod` and `unmarkedContainers` are from before the rewrite for markers, and
+ * `markerPlan.pod` and `containers` are from after it. The deployed pod is built from
+ * `markerPlan.pod`, or from `unmarkedPod` if no markers are used.
  */
 export function rewritePod(parsed: Manifest, input: ToolkitInput, refuse: Refuse): RewrittenPod {
   const hasSidecar = input.helperImage !== undefined
@@ -68,16 +70,29 @@ export function rewritePod(parsed: Manifest, input: ToolkitInput, refuse: Refuse
   const manifest = editAndCheck(parsed, context)
   const volume = planVolume(manifest, context)
   const guard = planGuard(context)
-  const pod = assemblePod(manifest, volume, guard.request, context)
 
-  // `containers` are as they will run. `unmarked` are the same containers without markers.
-  const { unmarked, markerPlan, containers } = resolveAndMark(
-    { ...manifest, pod },
-    guard.request,
-    context,
-  )
+  const usesGuardDevice = guard.request === 'device'
+  const unmarkedPod = assemblePod(manifest, volume, usesGuardDevice, context)
+  const unmarkedManifest = { ...manifest, pod: unmarkedPod }
+  const unmarkedContainers = resolveUnmarkedContainers(unmarkedManifest, context)
+
+  const usesMarkers = guard.request === 'marker'
+  const { markerPlan, containers } = usesMarkers
+    ? addMarkers(unmarkedManifest, unmarkedContainers, context)
+    : { markerPlan: undefined, containers: unmarkedContainers }
+
   const app = findAppContainer(containers, context)
-  return { pod, configOf, volume, guard, markerPlan, unmarked, containers, app, hasSidecar }
+  return {
+    unmarkedPod,
+    unmarkedContainers,
+    markerPlan,
+    containers,
+    app,
+    configOf,
+    volume,
+    guard,
+    hasSidecar,
+  }
 }
 
 /** Applies the caller's `editPod`, if any, and checks the resulting pod. */
@@ -115,13 +130,13 @@ function planGuard({ input, refuse }: Context): RewrittenPod['guard'] {
 function assemblePod(
   manifest: Manifest,
   volume: PersistentVolume | undefined,
-  guardRequest: GuardRequest,
+  usesGuardDevice: boolean,
   context: Context,
 ): Pod {
   const { helperImage, files } = context.input
   let pod = volume?.pod ?? manifest.pod
 
-  if (guardRequest === 'device') {
+  if (usesGuardDevice) {
     // Containers request the device through VISIBLE_CDI_DEVICES, so the user may not set it.
     // `planVolume` has already checked this for a pod with a volume.
     if (volume === undefined) refuseCdiVariable(manifest, context)
@@ -134,21 +149,27 @@ function assemblePod(
   return pod
 }
 
-function resolveAndMark(
+function resolveUnmarkedContainers(
   manifest: Manifest,
-  guardRequest: GuardRequest,
-  { input, configOf, refuse }: Context,
-): Pick<RewrittenPod, 'unmarked' | 'markerPlan' | 'containers'> {
-  const unmarked = resolveContainers(manifest, input, refuse)
+  { input, refuse }: Context,
+): PreparedContainer[] {
+  const containers = resolveContainers(manifest, input, refuse)
   // A marker at this point means that the manifest was already prepared.
-  for (const container of unmarked) refuseMarked(container, refuse)
-  if (guardRequest !== 'marker') return { unmarked, markerPlan: undefined, containers: unmarked }
+  for (const container of containers) refuseMarked(container, refuse)
+  return containers
+}
 
+/** Rewrites the pod for guarded start, which puts a marker before each container's command. */
+function addMarkers(
+  manifest: Manifest,
+  unmarked: readonly PreparedContainer[],
+  { input, configOf, refuse }: Context,
+): Pick<RewrittenPod, 'markerPlan' | 'containers'> {
   const { secretOf, isTemplate } = input
   const markerPlan = planGuardedStart(manifest, unmarked, configOf, refuse, secretOf, isTemplate)
   // Markers change the commands, so resolve again. The first pass has recorded the refusals.
   const containers = resolveContainers({ ...manifest, pod: markerPlan.pod }, input, () => {})
-  return { unmarked, markerPlan, containers }
+  return { markerPlan, containers }
 }
 
 function findAppContainer(

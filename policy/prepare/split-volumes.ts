@@ -198,13 +198,8 @@ export function splitFiles(
     // Only a volume of files, such as a ConfigMap or a Secret, can be split.
     if (!isFiles(volume)) return [mount]
 
-    // The mount's subPath, or `/` for the whole volume.
-    const part = partOf(mount)
-    const mountedFiles = (context.files.get(mount.name) ?? []).filter(({ path }) =>
-      isWithin(path, part),
-    )
-    const isSingleFile = part !== '/' && mountedFiles.every(({ path }) => path === part)
-    if (isSingleFile) return [mount]
+    const mountedFiles = listMountedFiles(mount, context.files)
+    if (!isKnownFolder(mount, mountedFiles)) return [mount]
 
     const reasons = listSplitReasons(pod, container, mount, volumes, context)
     const [mainReason] = reasons
@@ -217,6 +212,22 @@ export function splitFiles(
     findings.push(reportSplit(container, mount, mainReason))
     return mountEachFile(container, mount, mountedFiles)
   })
+}
+
+/** Lists the volume's files at or below the mount's subPath, or all of them if it has no subPath. */
+function listMountedFiles(mount: VolumeMount, files: VolumeFiles): VolumeFile[] {
+  const subPath = partOf(mount)
+  return (files.get(mount.name) ?? []).filter(({ path }) => isWithin(path, subPath))
+}
+
+/**
+ * A mount is known to be a folder if it shows the whole volume, or if a file lies below its subPath.
+ * A subPath that matches no known file does not count, so it is treated like a single file.
+ */
+function isKnownFolder(mount: VolumeMount, mountedFiles: readonly VolumeFile[]): boolean {
+  const subPath = partOf(mount)
+  const isWholeVolume = subPath === '/'
+  return isWholeVolume || mountedFiles.some(({ path }) => path !== subPath)
 }
 
 /** kata-agent unseals nothing in a memory volume, or in the service account's token. */

@@ -253,7 +253,7 @@ type Mount = { path: string; destination: string; kind: JsonValue | undefined }
 
 const isVolumeKind = (kind: Mount['kind']): boolean => kind === 'scratch' || kind === 'persistent'
 
-/** Reports each mount, then each volume that lies inside a folder that the host fills. */
+/** Reports each mount, then each volume that may lie inside a folder that the host fills. */
 function readMounts(value: JsonValue | undefined, path: string, findings: FindingSink): void {
   const mounts = readList(value, path, findings).flatMap(
     (item, index) => readMount(item, `${path}[${index}]`, findings) ?? [],
@@ -264,16 +264,26 @@ function readMounts(value: JsonValue | undefined, path: string, findings: Findin
   const volumes = mounts.filter(({ kind }) => isVolumeKind(kind))
 
   // The host can replace an entry of its folder, and Linux then detaches what was mounted there.
-  // The host can also mount a folder in place of one of `POD_FILES`, such as /etc/hosts.
-  const isInHostFolder = createInsideTest([...hostFolders, ...POD_FILES])
+  for (const volume of findVolumesInHostFolders(volumes, hostFolders))
+    findings.push(finding('VOLUME_IN_HOST_FOLDER', volume.path, quote(volume.destination)))
+}
 
-  // A path with `..`, or one too long to walk, could lead anywhere. Then the layout is unknown, so
-  // every volume counts as inside a host folder.
-  const destinations = [...hostFolders, ...volumes.map(({ destination }) => destination)]
-  const isLayoutUnknown = hostFolders.length > 0 && destinations.some(isUnmountable)
-  for (const volume of volumes)
-    if (isLayoutUnknown || isInHostFolder(volume.destination))
-      findings.push(finding('VOLUME_IN_HOST_FOLDER', volume.path, quote(volume.destination)))
+/** Finds the volumes that may lie inside one of the declared folders, or below one of `POD_FILES`. */
+function findVolumesInHostFolders(
+  volumes: readonly Mount[],
+  declaredFolders: readonly string[],
+): readonly Mount[] {
+  // Every volume counts as inside a declared folder if any path has `..` or is too long to compare.
+  // A container that declares no folder gets only the ordinary test below.
+  if (declaredFolders.length > 0) {
+    const paths = [...declaredFolders, ...volumes.map(({ destination }) => destination)]
+    const hasInvalidPath = paths.some(isUnmountable)
+    if (hasInvalidPath) return volumes
+  }
+
+  // The host can also mount a folder in place of one of `POD_FILES`, such as /etc/hosts.
+  const isInHostFolder = createInsideTest([...declaredFolders, ...POD_FILES])
+  return volumes.filter(({ destination }) => isInHostFolder(destination))
 }
 
 function readMount(value: JsonValue, path: string, findings: FindingSink): Mount | undefined {

@@ -4,7 +4,10 @@ import type { KeyTable, OperatorEndpoint, QuorumView } from '../../helper/quorum
 import { EigenxError } from '../../sdk/errors.ts'
 import { findConfigError } from './config.ts'
 
-/** With the delay below, a view is at most 30 seconds old while polls succeed. */
+/**
+ * While polls succeed, a view is at most 30 seconds old (this interval and the delay below), plus one
+ * poll's duration.
+ */
 const VIEW_POLL_MS = 20_000
 /**
  * The manager can see a new key version before the operators, whose polls or clocks are behind. So a
