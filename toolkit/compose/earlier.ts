@@ -23,7 +23,7 @@ type App = Pick<Earlier, 'mayPublish'> & {
   manifest: string
   /** The secrets that pod.yaml names. Read only if there is no lock file. */
   used: ReadonlySet<string>
-  /** By name, the values that are sealed. */
+  /** The plaintext of the app's sealed secrets, by name. */
   sealed: ReadonlyMap<string, string>
 }
 
@@ -32,9 +32,12 @@ type DataFolder = { id: string; name: string; path: string | undefined }
 /** A source's absolute path, unless it depends on a variable whose value is unknown. */
 type PathOf = (id: string) => string | undefined
 
-/** Collects what a new conversion of a Compose file to pod.yaml must keep from the earlier ones. */
+/**
+ * Collects what a new conversion of a Compose file to pod.yaml must keep from the earlier ones.
+ * @param app.sealed - The plaintext of the app's sealed secrets, by name.
+ */
 export function earlierOf(app: App): Earlier {
-  const { lock, folder, manifest, sealed: secretValues, mayPublish } = app
+  const { lock, folder, manifest, sealed, mayPublish } = app
   if (lock === undefined) return adoptManifest(app)
 
   // pod.yaml has the user's edits. The lock file has the manifest as it was converted.
@@ -44,9 +47,7 @@ export function earlierOf(app: App): Earlier {
     (current) => !convertedMounts.some((converted) => converted.id === current.id),
   )
 
-  // The lock file spells local paths as the Compose file does, with variables: `${STAGE}.conf`.
-  const variables = sealedDotenv(lock, secretValues)
-  const pathOf: PathOf = (spelling) => pathOfId(folder, spelling, variables)
+  const pathOf = createPathResolver(lock, folder, sealed)
   const { sealedFiles, sealedPaths } = locateSealedFiles(
     lock,
     convertedMounts,
@@ -56,14 +57,14 @@ export function earlierOf(app: App): Earlier {
   const { pinned, dataPaths, dataFolderOf } = locateData(lock, convertedMounts, pathOf)
 
   return {
-    // Secrets keep the names in the lock file, and are compared with their sealed (encrypted) values.
+    // Secrets keep their names, and their current values show which ones have changed.
     locked: lock.secrets,
-    sealed: secretValues,
+    sealed,
 
     // Files stay sealed or public.
     sealedFiles,
     sealedPaths,
-    publicFiles: listPublicFiles(lock, folder, secretValues),
+    publicFiles: listPublicFiles(lock, folder, sealed),
     mayPublish,
 
     // Data keeps its place in the volume.
@@ -73,6 +74,12 @@ export function earlierOf(app: App): Earlier {
     dataPaths,
     dataFolderOf,
   }
+}
+
+/** A source's id may contain variables of `.env`, as in `${STAGE}.conf`. The secrets have their values. */
+function createPathResolver(lock: Lock, folder: string, sealed: App['sealed']): PathOf {
+  const variables = sealedDotenv(lock, sealed)
+  return (sourceId) => pathOfId(folder, sourceId, variables)
 }
 
 /** Without a lock file, pod.yaml is the only record. */

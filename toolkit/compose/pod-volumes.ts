@@ -26,7 +26,8 @@ const DEFAULT_MODE = 0o644
 /**
  * Collects a pod's volumes and ConfigMap files, and writes equal ones only once.
  * A mount or file has the id `CONTAINER:PATH`, such as `web:/etc/app.conf`. When a Compose file is
- * converted again, each id keeps its volume name or ConfigMap key.
+ * converted again, ids normally keep their volume names and ConfigMap keys. Ids whose contents become
+ * equal share one name. If ids that shared a name now differ, only the first keeps it.
  */
 export class PodVolumes {
   readonly volumes: object[] = []

@@ -75,39 +75,34 @@ export async function checkCoverage(
     unattested: new Set(unattested),
     accepted: options.accepted,
   })
-  const reviews = outcome.entries
-  const findings = {
-    sources,
-    strictOnlySettings: outcome.unreviewed,
-    releaseIdsWithCodeReview: new Set([...outcome.reviewed].map(({ id }) => id)),
-  }
 
-  // The user accepts a review by its hash, which may depend on what a registry returned.
-  // During an outage, only the reviews with a stable hash are offered.
   const outages = [...provenance.outages.values(), ...configOutages]
-  const stableReviews = outages.length > 0 ? keepStableReviews(reviews, holders) : reviews
-  const isBlockedByOutage = stableReviews.length < reviews.length
-  if (isBlockedByOutage)
-    return {
-      ...findings,
-      row: withOutages(provenance.row, outages),
-      reviews: stableReviews,
-      unattested: unattested.filter((image) => !provenance.outages.has(image)),
-      app: markOpenHolders(app, holders, outcome, options, BLOCKED_BY_OUTAGE),
-    }
+  const reviews = listOfferedReviews(outcome.entries, holders, outages)
+  const isBlockedByOutage = reviews.length < outcome.entries.length
 
-  const coverageVerdict =
-    provenance.row.result === 'passed'
+  let row: Row
+  if (isBlockedByOutage) {
+    row = withOutages(provenance.row, outages)
+  } else {
+    const hasProvenancePassed = provenance.row.result === 'passed'
+    const verdict = hasProvenancePassed
       ? judgeCoverage(app, holders, sources, outcome, options)
       : undefined
-  const unreadConfigCount = sources.filter(({ image }) => configs.get(image) === undefined).length
-  const warnings = listWarnings(outcome, unattested)
+    const unreadConfigCount = sources.filter(({ image }) => configs.get(image) === undefined).length
+    row = extendRow(provenance.row, verdict, unreadConfigCount, listWarnings(outcome, unattested))
+  }
+
   return {
-    ...findings,
-    row: extendRow(provenance.row, coverageVerdict, unreadConfigCount, warnings),
+    sources,
+    strictOnlySettings: outcome.strictOnlySettings,
+    releaseIdsWithCodeReview: new Set([...outcome.releasesWithCodeReview].map(({ id }) => id)),
+    row,
     reviews,
-    unattested,
-    app: markOpenHolders(app, holders, outcome, options, NOT_COVERED),
+    // An image that an outage kept from being checked may have provenance after all.
+    unattested: isBlockedByOutage
+      ? unattested.filter((image) => !provenance.outages.has(image))
+      : unattested,
+    app: markHoldersAwaitingReview(app, holders, outcome, options, isBlockedByOutage),
   }
 }
 
@@ -126,14 +121,15 @@ function judgeCoverage(
   )
 }
 
-/** Adds the verdict to each holder with settings whose review is still open. */
-function markOpenHolders(
+/** Adds a verdict to each holder with settings that the user has yet to accept. */
+function markHoldersAwaitingReview(
   app: AppFacts,
   holders: readonly Assessed[],
   { openSettings }: ReviewOutcome,
   { strict }: CoverageOptions,
-  verdictIfOpen: Verdict,
+  isBlockedByOutage: boolean,
 ): AppFacts {
+  const verdictIfOpen = isBlockedByOutage ? BLOCKED_BY_OUTAGE : NOT_COVERED
   const replacements = new Map<Assessed, Assessed>()
   for (const holder of holders) {
     const verdict = openSettings.has(holder) ? verdictIfOpen : undefined
@@ -192,13 +188,16 @@ const describeUnread = (images: number): string | false =>
   `The configuration of ${count(images, 'image')} could not be read, so no review shows whether the pod removes an image’s variable.`
 
 /**
- * The reviews that are accepted, or that follow from a release alone. The hash of any other review
- * depends on what the registries returned, and may be another one after an outage.
+ * During a registry's outage, only reviews that are already accepted or have a stable hash are kept.
+ * A hash is stable if it follows from a release alone. Any other depends on what the registries returned.
  */
-function keepStableReviews(
-  reviews: readonly ReviewEntry[],
+function listOfferedReviews(
+  reviews: ReviewEntry[],
   holders: readonly Assessed[],
+  outages: readonly string[],
 ): ReviewEntry[] {
+  if (outages.length === 0) return reviews
+
   const own = holders.flatMap((holder) => [...holder.reviews.code, ...holder.reviews.identity])
   const hashes = new Set(own.map(({ hash }) => hash))
   return reviews.filter(({ isAccepted, hash }) => isAccepted || hashes.has(hash))

@@ -46,27 +46,32 @@ const MAX_DIFFERENCES = 4
 
 type Operator = OperatorSet['operators'][number]
 
-/** @throws EigenxError CHAIN_*, OPERATOR_SET_INVALID, CONTRACT_UNEXPECTED */
+/**
+ * Reads the active epoch and its members (the operators with a key share), and compares each member's
+ * published policy with the policy in the user's network file.
+ * @throws EigenxError CHAIN_*, OPERATOR_SET_INVALID, CONTRACT_UNEXPECTED
+ */
 export async function readSet(chain: NetworkChain, nowSeconds: number): Promise<SetFacts> {
   const { reader, config, network } = chain
   const operatorSet = await readOperatorSet(reader, config.contracts)
-  const [{ certified, failure }, features, policies, registrar] = await Promise.all([
+  const [{ certified, failure }, features, policyOf, registrar] = await Promise.all([
     readActiveEpoch(chain, domainOf(config), operatorSet),
     Promise.all(operatorSet.operators.map(askForFeatures)),
-    Promise.all(operatorSet.operators.map(askForPolicy)),
+    readPolicies(operatorSet),
     readRegistrar(chain, operatorSet),
   ])
   const epoch = certified?.output
   const members = describeMembers(operatorSet, certified, features)
 
   const networkPolicy = publishPolicy(config)
-  // `policies` is in the order of the registry, which may list other operators than the epoch does.
-  const memberPolicies = members.map(({ address }) => policies[indexIn(operatorSet, address)])
-  const differences = members.map(({ address }, index) => {
-    const policy = memberPolicies[index]
+  const differences = members.map(({ address }) => {
+    const policy = policyOf(address)
     return { address, lines: policy && describeDifferences(networkPolicy, policy, MAX_DIFFERENCES) }
   })
 
+  // The guest check finds VM images that may get keys although the network file does not list them.
+  // A member that serves /app/sign gives partial keys without attestation, whatever its policy says.
+  const memberPolicies = members.map(({ address }) => policyOf(address))
   const servesAppSignByMember = members.map((member) => member.servesAppSign)
   const findUnlistedGuests =
     epoch &&
@@ -102,6 +107,12 @@ const askForFeatures = async ({ address, socket: url }: Operator) =>
 
 const askForPolicy = (operator: Operator) =>
   operator.socket && isSecureUrl(operator.socket) ? fetchPolicy(operator) : undefined
+
+/** Asks each registered operator for its policy, and returns a lookup by address. */
+async function readPolicies(operatorSet: OperatorSet) {
+  const policies = await Promise.all(operatorSet.operators.map(askForPolicy))
+  return (address: string) => policies[indexIn(operatorSet, address)]
+}
 
 const indexIn = ({ operators }: OperatorSet, address: string): number =>
   operators.findIndex((operator) => operator.address === address)
@@ -201,7 +212,10 @@ export async function readApp(
   }
 }
 
-/** The releases whose pods get keys now: the newest and, during its rollout, the previous one. */
+/**
+ * The releases whose pods get keys now: the current one in the final block and, during its rollout,
+ * the previous one.
+ */
 async function readServedReleases({ served }: ReleaseView): Promise<Release[]> {
   if (!('release' in served)) return []
 

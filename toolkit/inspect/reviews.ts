@@ -31,11 +31,11 @@ export type Reviews = {
   /** The releases that differ from their images in a way that the user has not accepted. */
   openSettings: ReadonlySet<Assessed>
   /** The releases whose code passes only with a review, accepted or not. */
-  reviewed: ReadonlySet<Assessed>
+  releasesWithCodeReview: ReadonlySet<Assessed>
   /** Whether an image without provenance has not been accepted. */
   hasOpenImages: boolean
   /** What only `--strict` would put up for review. */
-  unreviewed: Detail[]
+  strictOnlySettings: Detail[]
 }
 
 /**
@@ -79,9 +79,9 @@ export function reviewStrictly(input: ReviewInput): Reviews {
       isAccepted: open.length === 0,
     })),
     openSettings: new Set(open),
-    reviewed: new Set(releasesAfter(-1)),
+    releasesWithCodeReview: new Set(releasesAfter(-1)),
     hasOpenImages: open.some(({ images }) => images.some((image) => unattested.has(image))),
-    unreviewed: [],
+    strictOnlySettings: [],
   }
 }
 
@@ -103,7 +103,7 @@ export function reviewKnownRisks(input: ReviewInput): Reviews {
   const isOpen = ({ hash }: Review): boolean => !accepted.includes(hash)
   const entries = new Map<string, ReviewEntry>()
   const openSettings = new Set<Assessed>()
-  const reviewed = new Set<Assessed>()
+  const releasesWithCodeReview = new Set<Assessed>()
   let hasOpenImages = false
   const wallets = new Set<string>()
   const allWallets = new Set(holders.flatMap(containersOf).flatMap(listWalletVariables))
@@ -118,8 +118,8 @@ export function reviewKnownRisks(input: ReviewInput): Reviews {
       .filter((review) => review !== undefined)
     const images = reviewUnattested(release, input)
     if (overrides.some(isOpen)) openSettings.add(holder)
-    if (overrides.length > 0) reviewed.add(holder)
-    if (release.reviews.code.length > 0) reviewed.add(release)
+    if (overrides.length > 0) releasesWithCodeReview.add(holder)
+    if (release.reviews.code.length > 0) releasesWithCodeReview.add(release)
     hasOpenImages ||= images.some(isOpen)
     const identity = ahead.includes(release) ? release.reviews.identity : []
     for (const review of [...release.reviews.code, ...identity, ...overrides, ...images]) {
@@ -127,8 +127,16 @@ export function reviewKnownRisks(input: ReviewInput): Reviews {
       entries.set(review.hash, { ...review, releases: [...ids], isAccepted: !isOpen(review) })
     }
   }
-  const unreviewed = uniqueLines(steps.toReversed().flatMap((one) => listUnreviewed(one, input)))
-  return { entries: [...entries.values()], openSettings, reviewed, hasOpenImages, unreviewed }
+  const strictOnlySettings = uniqueLines(
+    steps.toReversed().flatMap((one) => listUnreviewed(one, input)),
+  )
+  return {
+    entries: [...entries.values()],
+    openSettings,
+    releasesWithCodeReview,
+    hasOpenImages,
+    strictOnlySettings,
+  }
 }
 
 const containersOf = ({ workloads }: Assessed): Container[] =>

@@ -77,7 +77,7 @@ export function parseRepository(text: string): string | undefined {
 }
 
 /**
- * Verifies each image's build provenance, and sums up the results in the report's Source row.
+ * Verifies the build provenance of up to MAX_IMAGES images, and sums it up in the report's Source row.
  * @param isCompleteList - `images` are all that the pods run.
  * @param reviewable - Images that a user may accept without provenance. Those that have none are
  *   returned as `unattested`, and the caller must not pass the row before they are accepted.

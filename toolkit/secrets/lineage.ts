@@ -90,7 +90,7 @@ export function changeSetting(lineage: Lineage, name: string, now: number): Line
  * New versions for the changed names.
  * @param change.entries - All entries that exist afterwards.
  */
-export function changeSecrets(
+export function assignSecretVersions(
   before: { summary: SecretsSummary | undefined; lineage: Lineage },
   change: { entries: readonly string[]; changed: ReadonlySet<string>; now: number },
 ): { versions: Pick<SecretsSummary, 'entries' | 'removed' | 'since'>; lineage: Lineage } {

@@ -14,7 +14,7 @@ import { differences } from '../chain/changes.ts'
 import { fingerprint, SecretsSummary } from '../chain/release-info.ts'
 import { MNEMONIC, nameOfEntry, normaliseMnemonic } from './entries.ts'
 import {
-  changeSecrets,
+  assignSecretVersions,
   changeSetting,
   FIRST_VERSION,
   Lineage,
@@ -158,13 +158,14 @@ type Change = {
 }
 
 /**
- * The index after a change. Seals again only if it has to: a new ciphertext is a new release.
+ * Builds the vault's public index after a change to its secrets or its target (the key they are sealed to).
+ * The secrets are sealed again only if necessary, because a new ciphertext needs a new release.
  * @throws UsageError for an invalid mnemonic
  */
 export function nextIndex(before: OpenVault, change: Change): VaultIndex {
   const oldIndex = before.index
   const { content, target, now } = change
-  const { values, references, keys } = content
+  const { references, keys } = content
 
   const changed = listChangedSecrets(before, change)
   const isRetargeted = oldIndex !== undefined && !isDeepStrictEqual(oldIndex.target, target)
@@ -176,16 +177,8 @@ export function nextIndex(before: OpenVault, change: Change): VaultIndex {
   refuseInvalidMnemonic(content)
   const sealed = sealTo(target, environmentOf(content))
 
-  // A changed target gets a new version, and so does each changed secret.
-  const oldLineage = oldIndex?.lineage ?? NO_LINEAGE
-  const { versions, lineage } = changeSecrets(
-    {
-      summary: oldIndex?.summary,
-      lineage: isRetargeted ? changeSetting(oldLineage, TARGET, now) : oldLineage,
-    },
-    { entries: Object.keys(values), changed, now },
-  )
-  const summary = nextSummary(oldIndex, change, sealed, versions)
+  // The summary has each secret's current version. The lineage has the earlier ones, for merges.
+  const { summary, lineage } = recordVersions(oldIndex, change, { sealed, changed, isRetargeted })
 
   return {
     createdAt: now,
@@ -197,8 +190,36 @@ export function nextIndex(before: OpenVault, change: Change): VaultIndex {
     references,
     keys,
     history: oldIndex ? [...oldIndex.history, oldIndex.summary.revision].slice(-MAX_HISTORY) : [],
-    lineage: change.choosesWallet ? withWalletConsent(lineage, summary) : lineage,
+    lineage,
   }
+}
+
+/** Gives a new version to a changed target and to each changed secret. */
+function recordVersions(
+  oldIndex: VaultIndex | undefined,
+  change: Change,
+  {
+    sealed,
+    changed,
+    isRetargeted,
+  }: { sealed: Uint8Array; changed: ReadonlySet<string>; isRetargeted: boolean },
+): Pick<VaultIndex, 'summary' | 'lineage'> {
+  const { content, now } = change
+
+  // The summary lists only secrets, so the lineage holds the target's version.
+  let lineage = oldIndex?.lineage ?? NO_LINEAGE
+  if (isRetargeted) lineage = changeSetting(lineage, TARGET, now)
+
+  const assigned = assignSecretVersions(
+    { summary: oldIndex?.summary, lineage },
+    { entries: Object.keys(content.values), changed, now },
+  )
+  const summary = nextSummary(oldIndex, change, sealed, assigned.versions)
+  lineage = assigned.lineage
+
+  // Another mnemonic is another wallet, so a release's plan looks for the user's consent.
+  if (change.choosesWallet) lineage = withWalletConsent(lineage, summary)
+  return { summary, lineage }
 }
 
 function refuseInvalidMnemonic({ values }: VaultContent): void {

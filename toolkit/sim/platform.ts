@@ -58,19 +58,25 @@ export async function openPlatform({ contracts, operators }: Devnet, signal?: Ab
   return { chainId, contract, gateway, publicKey, output, rpcUrl }
 }
 
-const DATA = 'what one reader may know'
+const SAMPLE_DATA = 'what one reader may know'
 
-/** Starts a manager in the pod with this socket, with a gateway and an authorized reader. */
+/**
+ * Starts a simulated reader, whose `read` decrypts fixed sample data by delegation: the operators
+ * encrypt their parts of the data's secret to the reader's key.
+ * @param socketPath - The helper socket of the pod for which the manager runs. The manager is the HTTP
+ *   server that passes the reader's requests on to the operators. It runs until `stop` is called.
+ */
 export async function startReader(platform: Platform, socketPath: string) {
   const { publicKey, output: certifiedDkgOutput } = platform
 
-  const { exchange, setForgery } = createForgingExchange()
+  // The manager calls the operators through this client, in which `read` can forge a response.
+  const { httpClient, setForgery } = createForgingClient()
   const [manager, readerKey] = await Promise.all([
-    startTenantManager(platform, socketPath, exchange),
+    startTenantManager(platform, socketPath, httpClient),
     createDelegationKey({ sealed: true }),
   ])
   const managerUrl = `http://127.0.0.1:${manager.port}`
-  const encrypted = encryptForKey({ publicKey, data: DATA })
+  const encrypted = encryptForKey({ publicKey, data: SAMPLE_DATA })
 
   /** @param byzantine - An operator whose response is replaced by one from a wrong share. */
   const read = async (byzantine?: Operator) => {
@@ -88,7 +94,7 @@ export async function startReader(platform: Platform, socketPath: string) {
       encryptedSharedSecret,
       loadOutput,
     })
-    return { isRight: new TextDecoder().decode(opened.data) === DATA, liars: opened.liars }
+    return { isRight: new TextDecoder().decode(opened.data) === SAMPLE_DATA, liars: opened.liars }
   }
   return { platform, managerUrl, read, stop: manager.stop }
 }
@@ -96,16 +102,16 @@ export async function startReader(platform: Platform, socketPath: string) {
 type Forgery = ReturnType<typeof forgeResponse>
 
 /** The manager's HTTP client. While a forgery is set, it replaces the response of one operator. */
-function createForgingExchange() {
+function createForgingClient() {
   let forgery: Forgery | undefined
   const setForgery = (next: Forgery | undefined): void => {
     forgery = next
   }
-  const exchange: HttpExchange = async (request) => {
+  const httpClient: HttpExchange = async (request) => {
     const response = await requestBytes(request)
     return request.url === forgery?.url ? { ...response, body: forgery.body } : response
   }
-  return { exchange, setForgery }
+  return { httpClient, setForgery }
 }
 
 function startTenantManager(platform: Platform, socketPath: string, exchange: HttpExchange) {

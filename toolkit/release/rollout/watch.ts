@@ -93,7 +93,10 @@ function createRolloutPoller(
   const podHistory = { uptimes: trackUptimes(deps.now), crashes: trackEarlierCrashes(deps.change) }
   const keyRecords = pollRecords(deps.readRecords, deps.seconds)
 
-  /** Cached records may lack a recent grant, so bad news is checked before the user sees it. */
+  /**
+   * Cached records may lack a recent grant, so they are reread before the watch reports a newly
+   * missing key, or ends as applied or timed out.
+   */
   function needsFreshRecords(
     verdict: RolloutVerdict,
     elapsed: number,
