@@ -53,6 +53,7 @@ test('the Deployment has the image’s ports, only real secrets, and no neighbou
     },
   ])
   expect(said.join()).toMatch(/PRIVATE_KEY, PYTHONUNBUFFERED.*PORT in b\/.env/)
+  expect(said.join()).toContain('is not one of the pod’s open ports')
 })
 
 test('init keeps the lowest of too many ports, and says so', async () => {
