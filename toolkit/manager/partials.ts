@@ -33,9 +33,6 @@ export const OPERATOR_TIMEOUT_MS = 5_000
 const MAX_RESPONSE_BYTES = 256 * 1024
 const NONCE_BYTES = 12
 
-/** An honest operator's clock, or its view of the chain, can be behind the manager's. */
-const BEHIND = { code: 'KEY_NOT_READY', message: 'has not yet activated this key version' }
-
 const hex = z.templateLiteral(['0x', z.string()])
 const code = z.custom<ErrorCode>(
   (text) => typeof text === 'string' && /^[A-Z][A-Z0-9_]{1,63}$/.test(text),
@@ -141,9 +138,6 @@ function verifyResponse(
   // Other operators have already completed every request, so no outcome is needed.
   if (batch.every(({ isDone }) => isDone)) return []
 
-  // Results of different key versions do not combine, neither here nor at a reader.
-  if (parsed.version < table.version) return refuseAll(batch, { operator, ...BEHIND })
-
   // The results for the manager arrive in one ciphertext, `parsed.batch`, with one proof for all.
   const items = batch.map(({ request }, i): Item => ({ request, ...parsed.answers[i] }))
   const isEncryptedToManager = ({ request, error }: Item): boolean =>
@@ -156,6 +150,13 @@ function verifyResponse(
 
   const publicShare = publicShareOf(table.publicShares, operator)
   const isProven = points.length === 0 || verifyDelegated(publicShare, points, decrypted)
+  // Around a reshare, an honest operator can be at another key version than the manager.
+  if (!isProven && parsed.version !== table.version)
+    return refuseAll(batch, {
+      operator,
+      code: 'KEY_NOT_READY',
+      message: 'used another key version',
+    })
   if (!isProven)
     return refuseAsFaulty('sent a partial decryption that does not match its public share')
 

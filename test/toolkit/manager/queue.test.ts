@@ -13,7 +13,7 @@ import {
 import { createReadQueue } from '../../../toolkit/manager/queue.ts'
 import { createDelegator } from '../../../toolkit/manager/round.ts'
 import { gateway, signRead } from '../../helper/delegation/gateway.ts'
-import { CONTRACT, createNoxWorld, VERSION } from '../../helper/delegation/kit.ts'
+import { CONTRACT, createNoxWorld } from '../../helper/delegation/kit.ts'
 import { makeRsa } from '../../kms/kit.ts'
 import nox from '../../vectors/nox/delegate.json' with { type: 'json' }
 
@@ -58,7 +58,7 @@ function operatorsWith(delayOf: (operator: number) => number): HttpExchange {
         ? { sealed: `0x${'22'.repeat(256)}` }
         : { error: 'DELEGATION_REFUSED' },
     )
-    return json(200, { operator: operators[index]?.address, version: VERSION, answers })
+    return json(200, { operator: operators[index]?.address, version: 1, answers })
   }
 }
 
