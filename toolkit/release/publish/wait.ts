@@ -76,8 +76,8 @@ export async function waitFor(
 
 /**
  * Builds the check that `waitFor` repeats until `release` is the app's current release in a final block.
- * @param patienceSeconds - The longest remaining timelock to wait for. A ready or expired timelock also
- *   ends the wait. If this is absent, no timelock does.
+ * @param patienceSeconds - The longest remaining timelock to wait for. If this is absent, no timelock
+ *   ends the wait.
  */
 export function createReleaseCheck(
   chain: AppChain,
