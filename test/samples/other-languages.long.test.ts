@@ -65,7 +65,7 @@ describe.runIf(existsSync(GENERATORS) || readEnvironment('CI'))(
         'generated.py',
         `${sample.replace('http://127.0.0.1:8010', `${helper.url}`)}print(mnemonic)`,
       )
-      const generate = lineWith(API, 'openapi-python-client').replace(/#.*/, '>&2')
+      const generate = `${lineWith(API, 'openapi-python-client')} >&2`
       expect(await shell(`PATH=${GENERATORS}/bin:$PATH\n${generate}\npython3 generated.py`)).toBe(
         await helper.client.getMnemonic(),
       )
