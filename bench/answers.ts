@@ -1,15 +1,11 @@
 /**
- * What an answer costs an operator, in units: the processor time of one P-384 verification by
- * node:crypto, measured beside it. Machines differ and are shared, and units differ less.
+ * The CPU time that a request costs an operator.
  *
  * Every pod comes with an RSA key and a report of its own, so an operator can remember of it no more
  * than of a real one.
  *
- * The budget of 7 units is 0.8 times the CPU time of eigenx-kms-go 0.4.3, which took 11.3 ms per
- * grant where one unit was 1.2 to 1.4 ms. Go's handler, verifier and contract reader ran behind
- * HTTP, with our simulated AMD root, without their registry and measurement checks. They got an
- * anvil chain, 24 kB of initdata, RSA-3072 keys and eight callers; the figure is the median of
- * seven rounds on a busy machine. Go needed 28 MiB at rest, and 35 MiB under load.
+ * The budget of 7 units is 0.8 times the CPU time of a grant in eigenx-kms-go 0.4.3.
+ * docs/reference/performance.md has the method of that comparison.
  * @module
  */
 import { createPublicKey, randomBytes } from 'node:crypto'
@@ -26,19 +22,29 @@ import {
 } from '../sdk/wire/secrets.ts'
 import { devKey } from '../toolkit/sim/contracts/deploy.ts'
 import type { Devnet } from '../toolkit/sim/devnet.ts'
-import { CHART_MIB, cpuSecondsOf, median, memoryOf } from './devnet.ts'
-import { measureUnit, type Row } from './row.ts'
+import type { Operator } from '../toolkit/sim/operators.ts'
+import { BUDGETS, type Budget } from './budgets.ts'
+import { cpuSecondsOf } from './cpu.ts'
+import { memoryOf } from './devnet.ts'
+import { onOneCoreWith } from './one-core.ts'
+import type { Row } from './row.ts'
 import { recordRequest } from './secrets.ts'
+import { median } from './statistics.ts'
+import { type Cost, startMeter } from './units.ts'
 
 const RUNS = 5
 const CALLERS = 8
-const WARM_UP = 300
+const BATCH = 3 * CALLERS
+/** Requests until V8 has compiled the code of a grant. */
+export const WARM_UP = 1000
 const SCALAR_BYTES = 384
 
 /** Answers of one kind: what they may cost, what most of that is, and how to ask for one. */
 type Kind = {
   name: string
-  budget?: number
+  /** Of a second row, with the requests per second of the operator's CPU time. */
+  rateName?: string
+  budget?: Budget
   why?: string
   path: string
   count: number
@@ -49,28 +55,37 @@ export async function answerRows(devnet: Devnet): Promise<Row[]> {
   const [operator] = devnet.operators
   if (operator === undefined) throw new RangeError('a devnet has operators')
   const rows: Row[] = [
-    { name: 'operator memory, at rest', value: memoryOf(operator), unit: 'MiB', budget: CHART_MIB },
+    {
+      name: 'operator memory, at rest',
+      value: memoryOf(operator),
+      unit: 'MiB',
+      budget: BUDGETS.operatorMib,
+    },
   ]
   const request = parseSecretsRequest(await recordRequest(devnet))
-  for (const { path, count, body, ...row } of kindsOf(devnet, request)) {
-    const ask = async (times: number) => {
-      const bodies = Array.from({ length: times }, body)
-      const before = cpuSecondsOf(operator)
-      await postAll(`${operator.url}${path}`, bodies)
-      return (cpuSecondsOf(operator) - before) / times
-    }
-    await ask(WARM_UP)
-    const costs: number[] = []
-    while (costs.length < RUNS) {
-      const unit = measureUnit()
-      costs.push((2 * (await ask(count))) / (unit + measureUnit()))
-    }
-    const [least, most] = [Math.min(...costs), Math.max(...costs)].map((cost) => cost.toFixed(2))
+  for (const { path, count, body, rateName, ...row } of kindsOf(devnet, request)) {
+    const send = (length: number): Promise<Cost> =>
+      measureRequests(operator, path, Array.from({ length }, body))
+    await send(WARM_UP)
+    const costs: Cost[] = []
+    while (costs.length < RUNS) costs.push(await send(count))
+
+    const units = costs.map((cost) => cost.units)
+    const [least, most] = [Math.min(...units), Math.max(...units)].map((cost) => cost.toFixed(2))
     const note = `median of ${RUNS} runs of ${count}, ${least} to ${most}`
-    rows.push({ ...row, value: median(costs), unit: 'units', note })
+    rows.push({ ...row, value: median(units), unit: 'units', note })
+    if (rateName !== undefined)
+      rows.push({
+        name: rateName,
+        value: 1 / median(costs.map((cost) => cost.seconds)),
+        unit: 'a second',
+      })
   }
   const value = memoryOf(operator)
-  return [...rows, { name: 'operator memory, after load', value, unit: 'MiB', budget: CHART_MIB }]
+  return [
+    ...rows,
+    { name: 'operator memory, after load', value, unit: 'MiB', budget: BUDGETS.operatorMib },
+  ]
 }
 
 function kindsOf(devnet: Devnet, recorded: SecretsRequest): Kind[] {
@@ -78,14 +93,14 @@ function kindsOf(devnet: Devnet, recorded: SecretsRequest): Kind[] {
   const sign = (AppID: string) => JSON.stringify({ AppID, AttestationTime: 0 })
   const owner = Buffer.from(devKey(1).slice(2), 'hex')
   const pod = podBodies(devnet, recorded)
-  const secrets = { path: '/secrets', count: 100 }
-  const appSign = { path: '/app/sign', count: 300 }
+  const secrets = { path: '/secrets', count: 20 * BATCH }
+  const appSign = { path: '/app/sign', count: 20 * BATCH }
   return [
     {
       ...secrets,
       name: '/secrets eigenx-snp, a new pod of a known release',
-      // 0.8 times the CPU time of eigenx-kms-go on the same input.
-      budget: 7,
+      rateName: 'grants on one core',
+      budget: BUDGETS.grantUnits,
       why: 'About a quarter is V8, which compiles and collects garbage. The report’s signature takes one unit, the other checks of the evidence 0.6 and the audit log 0.4.',
       body: pod,
     },
@@ -167,6 +182,21 @@ function ownerRequest(base: SecretsRequest, owner: Uint8Array, key: Key): Secret
     ccInitData: new Uint8Array(),
     reportDataVersion: 1,
   }
+}
+
+/** @returns The operator's mean CPU time for one of these requests. */
+export async function measureRequests(
+  operator: Operator,
+  path: string,
+  bodies: readonly string[],
+): Promise<Cost> {
+  const { seconds, units } = await onOneCoreWith(operator.program().pid, async () => {
+    const meter = startMeter(() => cpuSecondsOf(operator))
+    for (let from = 0; from < bodies.length; from += BATCH)
+      await meter.count(() => postAll(`${operator.url}${path}`, bodies.slice(from, from + BATCH)))
+    return meter.total()
+  })
+  return { seconds: seconds / bodies.length, units: units / bodies.length }
 }
 
 /** @throws Error when the operator refuses. */

@@ -12,28 +12,29 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { bundleGuest } from '../scripts/bundle.ts'
 import { createClient } from '../sdk/client/client.ts'
-import { startMcl } from '../sdk/crypto/mcl.ts'
 import { createCleanup } from '../sdk/node/cleanup.ts'
 import { initdataToml } from '../test/helper/kit.ts'
 import { createAgedLog, EPOCHS_A_YEAR } from '../test/kit/aged-log.ts'
 import { type PodNetwork, startPodNetwork } from '../test/kit/pod-network.ts'
-import { MALLOC_SETTINGS, nodeFlags } from '../toolkit/image/node-settings.ts'
 import { startProgram } from '../toolkit/sim/program.ts'
-import { median } from './devnet.ts'
+import { BUDGETS } from './budgets.ts'
 import { type DistantTls, startDistantTls } from './distant-tls.ts'
+import { GUEST_NODE } from './helper-memory.ts'
 import type { Row } from './row.ts'
+import { fixedKey } from './start.ts'
+import { measurePairs, median } from './statistics.ts'
 
 const ROUND_TRIP_MS = 80
 const BOOTSTRAP_SERVERS = 4
 /** Many, because the search for an RSA key takes a random time. */
-const BOOTS = 15
+const BOOTS = 21
+const PAIRS = 7
 
 type BootSetup = { bundle: string; folder: string; tls: DistantTls }
 type Boot = { seconds: number; connections: number; roundTrips: number }
 type Networks = Record<'young' | 'old' | 'large', PodNetwork>
 
 export async function bootRows(): Promise<Row[]> {
-  await startMcl()
   const cleanup = createCleanup()
   const tls = await startDistantTls(ROUND_TRIP_MS, cleanup)
   const start = async (n: number, epoch: number): Promise<PodNetwork> => {
@@ -67,60 +68,74 @@ async function measure(
   mode: 'bootstrap_urls' | 'rpc_urls',
 ): Promise<Row[]> {
   const usesRpc = mode === 'rpc_urls'
-  const boots: Record<keyof Networks, Boot[]> = { young: [], old: [], large: [] }
-  for (let i = 0; i < BOOTS; i++)
-    for (const name of ['young', 'old', 'large'] as const) {
-      const { reset, toml, view } = networks[name]
-      const servers = view.operators.slice(0, BOOTSTRAP_SERVERS).map(({ url }) => url)
-      reset()
-      boots[name].push(await boot(setup, toml(usesRpc ? undefined : servers)))
-    }
-  const medianOf = (name: keyof Networks, field: keyof Boot): number =>
-    median(boots[name].map((one) => one[field]))
-  const seconds = {
-    young: medianOf('young', 'seconds'),
-    old: medianOf('old', 'seconds'),
-    large: medianOf('large', 'seconds'),
+  const bootIn = ({ reset, toml, view }: PodNetwork, flags: readonly string[]): Promise<Boot> => {
+    const servers = view.operators.slice(0, BOOTSTRAP_SERVERS).map(({ url }) => url)
+    reset()
+    return boot(setup, toml(usesRpc ? undefined : servers), flags)
   }
+
+  const boots: Boot[] = []
+  while (boots.length < BOOTS) boots.push(await bootIn(networks.young, []))
+  const medianOf = (field: keyof Boot): number => median(boots.map((result) => result[field]))
+
+  // The random time of the search for an RSA key would hide a ratio.
+  const withFixedKey = ['--import', fixedKey()]
+  const timeIn = (network: PodNetwork) => async (): Promise<number> =>
+    (await bootIn(network, withFixedKey)).seconds
+  const byAge = await measurePairs(PAIRS, timeIn(networks.old), timeIn(networks.young))
+  const bySize = await measurePairs(PAIRS, timeIn(networks.large), timeIn(networks.old))
+
   const { rpcMethods } = networks.large.seen
   const rows: Row[] = [
     {
       name: 'n=4 on day one',
-      value: seconds.young,
+      value: medianOf('seconds'),
       unit: 's',
       note: `TLS, ${ROUND_TRIP_MS} ms a round trip, median of ${BOOTS}`,
     },
     {
       name: 'n=4, round trips in turn',
-      value: medianOf('young', 'roundTrips'),
+      value: medianOf('roundTrips'),
       unit: 'round trips',
-      budget: usesRpc ? 12 : 4,
+      budget: usesRpc ? BUDGETS.bootRoundTripsWithProvider : BUDGETS.bootRoundTrips,
     },
-    { name: 'n=4, connections', value: medianOf('young', 'connections'), unit: 'connections' },
+    { name: 'n=4, connections', value: medianOf('connections'), unit: 'connections' },
     {
       name: 'five years against day one',
-      value: seconds.old / seconds.young,
+      ...byAge,
       unit: 'times',
-      budget: 1.2,
+      budget: BUDGETS.bootTimesDayOne,
     },
-    { name: 'n=64 against n=4', value: seconds.large / seconds.old, unit: 'times', budget: 2 },
+    { name: 'n=64 against n=4', ...bySize, unit: 'times', budget: BUDGETS.bootTimesSmallSet },
     {
       name: 'RPC calls, n=64 at five years',
       value: rpcMethods.length,
       unit: 'calls',
-      budget: usesRpc ? 8 : 0,
+      budget: usesRpc ? BUDGETS.bootRpcCallsWithProvider : BUDGETS.bootRpcCalls,
     },
   ]
   return rows.map((row) => ({ ...row, name: `boot to mnemonic with ${mode}: ${row.name}` }))
 }
 
 /** From the start of the process to the mnemonic. */
-async function boot({ bundle, folder, tls }: BootSetup, toml: string): Promise<Boot> {
+async function boot(
+  { bundle, folder, tls }: BootSetup,
+  toml: string,
+  flags: readonly string[],
+): Promise<Boot> {
   const [initdata, socket] = [join(folder, 'initdata'), join(folder, 'socket')]
   await writeFile(initdata, initdataToml(toml))
   const startedMs = performance.now()
-  const node = [...MALLOC_SETTINGS, process.execPath, ...nodeFlags(process.versions.node)]
-  const args = [...node, bundle, 'serve', '--initdata', initdata, '--socket', socket]
+  const args = [
+    ...GUEST_NODE,
+    ...flags,
+    bundle,
+    'serve',
+    '--initdata',
+    initdata,
+    '--socket',
+    socket,
+  ]
   const env = { NODE_EXTRA_CA_CERTS: join(folder, 'ca.pem') }
   const helper = startProgram({ name: 'helper', command: 'env', args, env })
   try {

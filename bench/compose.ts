@@ -1,7 +1,8 @@
 /** What converting a Compose file again adds to `deploy`. The files are in memory, and the registry responds at once. @module */
 import { converted, IMPORT, STRICT } from '../test/toolkit/compose/follow-kit.ts'
-import { median } from './devnet.ts'
+import { BUDGETS } from './budgets.ts'
 import type { Row } from './row.ts'
+import { median } from './statistics.ts'
 
 const SERVICES = 10
 const VARIABLES = 10
@@ -37,6 +38,12 @@ export async function composeRows(): Promise<Row[]> {
   }
   const name = `convert, merge and seal ${SERVICES} services again`
   return [
-    { name, value: median(seconds), unit: 's', budget: 1, note: `CPU time, median of ${RUNS}` },
+    {
+      name,
+      value: median(seconds),
+      unit: 's',
+      budget: BUDGETS.composeSeconds,
+      note: `CPU time, median of ${RUNS}`,
+    },
   ]
 }

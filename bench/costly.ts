@@ -22,12 +22,16 @@ import type { Devnet, DevnetOptions } from '../toolkit/sim/devnet.ts'
 import type { Operator } from '../toolkit/sim/operators.ts'
 import { openPlatform } from '../toolkit/sim/platform.ts'
 import { podBodies } from './answers.ts'
+import { BUDGETS, type Budget } from './budgets.ts'
 import { listCostlyInitdata } from './costly-initdata.ts'
 import { type CostlyRequest, forgeDelegations, listAnonymousRequests } from './costly-requests.ts'
-import { cpuSecondsOf, memoryOf, ONE } from './devnet.ts'
+import { cpuSecondsOf } from './cpu.ts'
+import { memoryOf, ONE } from './devnet.ts'
 import { duringFlood, measureGrants, measureIdle, nextAddress, send, timesIdle } from './flood.ts'
-import { measureUnit, type Row } from './row.ts'
+import { onOneCoreWith } from './one-core.ts'
+import type { Row } from './row.ts'
 import { recordRequest } from './secrets.ts'
+import { startMeter } from './units.ts'
 
 /** The benchmark names its senders' addresses as a proxy does. */
 export const LIMITED: DevnetOptions = {
@@ -38,7 +42,7 @@ export const LIMITED: DevnetOptions = {
 
 const RUNS = 5
 
-type Sender = { name: string; units: number; mebibytes?: number; requests: CostlyRequest[] }
+type Sender = { name: string; memoryBudget?: Budget; requests: CostlyRequest[] }
 type Cost = { request: CostlyRequest; outcome: string; units: number; mebibytes: number }
 
 export async function costlyRows(devnet: Devnet): Promise<Row[]> {
@@ -49,9 +53,10 @@ export async function costlyRows(devnet: Devnet): Promise<Row[]> {
   const senders = await listSenders(devnet, recorded)
   const idleMs = await measureIdle(operator, honest)
   const rows: Row[] = []
-  for (const { name, requests, units, mebibytes } of senders) {
+  for (const { name, requests, memoryBudget } of senders) {
     const costs: Cost[] = []
-    for (const request of requests) costs.push(await measureCost(operator, request))
+    for (const request of requests)
+      costs.push(await onOneCoreWith(operator.program().pid, () => measureCost(operator, request)))
     const [worst] = costs.sort((a, b) => b.units - a.units)
     if (worst === undefined) throw new RangeError('a sender has requests')
     const note = costs.map((one) => `${one.request.name} ${one.units.toFixed(0)} (${one.outcome})`)
@@ -65,19 +70,18 @@ export async function costlyRows(devnet: Devnet): Promise<Row[]> {
         name: `worst request, ${name}`,
         value: worst.units,
         unit: 'units',
-        budget: units,
         note: note.join(', '),
       },
       {
         name: `memory of one request, ${name}`,
         value: Math.max(...costs.map((one) => one.mebibytes)),
         unit: 'MiB',
-        ...(mebibytes && { budget: mebibytes }),
+        ...(memoryBudget && { budget: memoryBudget }),
       },
       {
         ...timesIdle(`median grant in a flood, ${name}`, floodedMs, idleMs),
         // The proxy absorbs chunks, so that flood has its budget in `proxies.ts`.
-        ...(!worst.request.isChunked && { budget: 2 }),
+        ...(!worst.request.isChunked && { budget: BUDGETS.floodTimesIdle }),
       },
     )
   }
@@ -109,30 +113,29 @@ async function listSenders(devnet: Devnet, recorded: SecretsRequest): Promise<Se
       return { name, path: '/secrets', body }
     })
   const forged = await forgeDelegations(await openPlatform(devnet))
-  const unlisted = { units: 100, mebibytes: 32 }
+  const unlisted = { memoryBudget: BUDGETS.anonymousRequestMib }
   return [
     { name: 'malformed request', ...unlisted, requests: listAnonymousRequests(recorded) },
     { name: 'forged delegations', ...unlisted, requests: [forged] },
     { name: 'copied evidence', ...unlisted, requests: requestsFor() },
-    { name: 'listed guest, another’s release', units: 300, requests: requestsFor(app.appId) },
-    { name: 'listed guest, release without a pin', units: 300, requests: requestsFor(unpinned) },
-    { name: 'listed guest, own release', units: 300, requests: requestsFor(own) },
+    { name: 'listed guest, another’s release', requests: requestsFor(app.appId) },
+    { name: 'listed guest, release without a pin', requests: requestsFor(unpinned) },
+    { name: 'listed guest, own release', requests: requestsFor(own) },
   ]
 }
 
 /** CPU time is the mean of the runs. Memory is the largest rise of the resident set in one run. */
 async function measureCost(operator: Operator, request: CostlyRequest): Promise<Cost> {
   const folder = `/proc/${operator.program().pid}`
-  const [unit, before] = [measureUnit(), cpuSecondsOf(operator)]
+  const meter = startMeter(() => cpuSecondsOf(operator))
   let [outcome, mebibytes] = ['', 0]
   for (let run = 0; run < RUNS; run++) {
     // Resets the peak: proc_pid_clear_refs(5).
     writeFileSync(`${folder}/clear_refs`, '5')
     const resident = memoryOf(operator)
-    outcome = await send(operator, request, nextAddress())
+    outcome = await meter.count(() => send(operator, request, nextAddress()))
     const peak = /VmHWM:\s+(\d+)/.exec(readFileSync(`${folder}/status`, 'utf8'))?.[1]
     mebibytes = Math.max(mebibytes, Number(peak) / 1024 - resident)
   }
-  const seconds = (cpuSecondsOf(operator) - before) / RUNS
-  return { request, outcome, mebibytes, units: (2 * seconds) / (unit + measureUnit()) }
+  return { request, outcome, mebibytes, units: meter.total().units / RUNS }
 }

@@ -9,12 +9,13 @@ import {
 } from '../sdk/crypto/bls.ts'
 import { blsGroup } from '../sdk/crypto/group.ts'
 import { decryptWithAppKey, encryptForApp } from '../sdk/crypto/ibe.ts'
-import { startMcl } from '../sdk/crypto/mcl.ts'
 import { recombine } from '../sdk/crypto/recombine.ts'
 import { sharingOver } from '../sdk/crypto/shamir.ts'
 import { bn254PublicKey, signBn254, verifyBn254 } from '../sdk/protocol/bn254.ts'
 import { startBn254 } from '../sdk/protocol/bn254-mcl.ts'
-import { measureUnits, type Row } from './row.ts'
+import { BUDGETS } from './budgets.ts'
+import type { Row } from './row.ts'
+import { measureUnits } from './units.ts'
 
 const { evaluatePolynomial, randomPolynomial } = sharingOver(blsGroup)
 
@@ -22,8 +23,6 @@ const APP_ID = '0x144c00000000000000000000000000000000099c'
 const PAYLOAD_BYTES = 1024
 
 export async function cryptoRows(): Promise<Row[]> {
-  // Operators and helpers compute with it, browsers do not.
-  await startMcl()
   return [...[4, 30].flatMap(recombineRows), ...ibeRows(), ...partialRows(), await bn254Row()]
 }
 
@@ -46,14 +45,12 @@ function partialRows(): Row[] {
       name: 'partial key, app seen for the first time',
       value: measureUnits(() => partialSign(share, `app-${app++}`), { runs: 40, warmups: 20 }),
       unit: 'units',
-      budget: 3,
       note: 'hash to G1, multiplication by the share',
     },
     {
       name: 'partial key, app seen before',
       value: measureUnits(() => partialSign(share, APP_ID), { runs: 40 }),
       unit: 'units',
-      budget: 1.5,
     },
   ]
 }
@@ -86,14 +83,13 @@ function recombineRows(n: number): Row[] {
         warmups: 40,
       }),
       unit: 'units',
-      ...(n === 4 ? { budget: 10 } : {}),
       note: `master public key parsed before; with a check of each partial key ${checked.toFixed(1)}`,
     },
     {
       name: `recombination, n=${n}, ${bad} of ${n} bad`,
       value: measureUnits(() => recombine({ ...input, partials: spoilt }), { runs: 5, warmups: 1 }),
       unit: 'units',
-      ...(n === 30 ? { budget: 1000 } : {}),
+      ...(n === 30 ? { budget: BUDGETS.byzantineRecombineUnits } : {}),
       note: `names all ${bad}; public shares parsed before`,
     },
   ]

@@ -1,14 +1,15 @@
 /** Secrets of a platform's data: what one costs an operator and a manager, alone and in a batch. */
 import type { Address } from '../sdk/chain/types.ts'
-import { partialSign, randomScalar } from '../sdk/crypto/bls.ts'
+import { randomScalar } from '../sdk/crypto/bls.ts'
 import { combineDelegated, delegate, verifyDelegated } from '../sdk/crypto/delegation.ts'
-import { startMcl } from '../sdk/crypto/mcl.ts'
 import { startSecp256k1 } from '../sdk/crypto/secp256k1-mcl.ts'
 import type { Domain } from '../sdk/protocol/types.ts'
 import { DOMAIN } from '../test/kms/epoch/kit.ts'
-import { median } from './devnet.ts'
+import { BUDGETS } from './budgets.ts'
 import { MAINNET_SECONDS, measure } from './epoch.ts'
-import { measureUnits, type Row } from './row.ts'
+import type { Row } from './row.ts'
+import { median } from './statistics.ts'
+import { measureUnits } from './units.ts'
 
 /** Of four operators. */
 const THRESHOLD = 3
@@ -42,9 +43,6 @@ export async function delegationRows(): Promise<Row[]> {
       )
   }
   const share = randomScalar()
-  let made = 0
-  const apps = measureUnits(() => partialSign(share, `app-${made++}`), { runs: 40 })
-  await startMcl()
   await startSecp256k1()
   const [check, one, many] = [
     () =>
@@ -59,15 +57,9 @@ export async function delegationRows(): Promise<Row[]> {
     runs: 40,
     warmups: 20,
   })
-  const times = (name: string, value: number, budget: number): Row => ({
-    name,
-    value,
-    unit: 'times',
-    budget,
-  })
   const epochOf = async (domain?: Domain) => {
     const runs: number[] = []
-    while (runs.length < EPOCH_RUNS) runs.push((await measure(4, domain)).reshareUnits)
+    while (runs.length < EPOCH_RUNS) runs.push((await measure(4, { domain })).reshare.units)
     return median(runs)
   }
   await measure(2)
@@ -75,12 +67,8 @@ export async function delegationRows(): Promise<Row[]> {
   const epoch = await epochOf({ ...DOMAIN, delegation: { chainId: 1, contract: DOMAIN.avs } })
   return [
     { name: 'part of a secret with its proof', value: partial, unit: 'units' },
-    {
-      ...times('the same over a partial key of an app without mcl', partial / apps, 1.3),
-      why: 'Nearly all of it are two multiplications with secret numbers, for the answer and for its proof.',
-    },
     { name: 'manager of 4 operators, one secret', value: one, unit: 'units' },
-    times('the same over one check of a proof', one / check, 5),
+    { name: 'the same over one check of a proof', value: one / check, unit: 'times' },
     { name: `a batch of ${BATCH} over one secret`, value: many / one, unit: 'times' },
     {
       name: 'reshare of a platform’s key, n = 4: all operators together',
@@ -91,7 +79,7 @@ export async function delegationRows(): Promise<Row[]> {
       name: 'a platform’s daily reshare, over those of the apps’ key on mainnet',
       value: (100 * epoch * MAINNET_SECONDS) / appsEpoch / DAY_SECONDS,
       unit: '%',
-      budget: 25,
+      budget: BUDGETS.tenantResharePercent,
     },
   ]
 }

@@ -8,8 +8,9 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { createProject } from '../test/toolkit/release/rollout/stand-in.ts'
 import { UP_SECONDS } from '../toolkit/release/rollout/rollout-progress.ts'
 import { callAnvil, type Devnet } from '../toolkit/sim/devnet.ts'
-import { median } from './devnet.ts'
+import { BUDGETS, type Budget } from './budgets.ts'
 import type { Row } from './row.ts'
+import { median } from './statistics.ts'
 
 const RUNS = 3
 /** Long enough for the pauses between polls to reach their limit. Each run has another phase. */
@@ -23,7 +24,7 @@ export async function deployRows(devnet: Devnet): Promise<Row[]> {
   await project.run('init --image simulator.invalid/app:0 --name bench --disclose')
   const runs: Times[] = []
   for (let run = 0; run < RUNS; run++) runs.push(await measure(devnet, project, run))
-  const row = (name: string, key: keyof Times, budget: number): Row => ({
+  const row = (name: string, key: keyof Times, budget: Budget): Row => ({
     name,
     budget,
     unit: 's',
@@ -31,9 +32,13 @@ export async function deployRows(devnet: Devnet): Promise<Row[]> {
     value: median(runs.map((one) => one[key] / 1000)),
   })
   return [
-    row('deploy, beyond finality, the pod’s start and its time up', 'added', 10),
-    row('from finality to kubectl apply', 'afterFinality', 3),
-    row('from a pod that has stayed up to the result', 'afterReady', 3),
+    row(
+      'deploy, beyond finality, the pod’s start and its time up',
+      'added',
+      BUDGETS.deployAddedSeconds,
+    ),
+    row('from finality to kubectl apply', 'afterFinality', BUDGETS.deployReactionSeconds),
+    row('from a pod that has stayed up to the result', 'afterReady', BUDGETS.deployReactionSeconds),
   ]
 }
 

@@ -9,6 +9,7 @@ import { receive } from '../helper/volume/network/receive.ts'
 import { MAX_DATA_BYTES, REPLY_BYTES } from '../helper/volume/network/wire.ts'
 import { startDiskServer } from '../test/boot/disk-server.ts'
 import { dial, encodeRequest, MIB, signersOf } from '../test/helper/volume/network/kit.ts'
+import { BUDGETS } from './budgets.ts'
 import type { Row } from './row.ts'
 
 const request = (isWrite: boolean, length: number): Buffer =>
@@ -28,7 +29,12 @@ export async function diskServerRows(): Promise<Row[]> {
   const rows: Row[] = []
   const record = async (name: string): Promise<void> => {
     const value = await server.peakMiB()
-    rows.push({ name: `disk server, peak memory ${name}`, value, unit: 'MiB', budget: 100 })
+    rows.push({
+      name: `disk server, peak memory ${name}`,
+      value,
+      unit: 'MiB',
+      budget: BUDGETS.diskServerMib,
+    })
   }
   try {
     await record('when idle')

@@ -13,8 +13,10 @@ import { parseCertifiedBody } from '../sdk/protocol/output.ts'
 import type { Domain } from '../sdk/protocol/types.ts'
 import { type Devnet, type DevnetProgress, startDevnet } from '../toolkit/sim/devnet.ts'
 import { postWindow } from '../toolkit/sim/operators.ts'
-import { median, UNLIMITED } from './devnet.ts'
+import { BUDGETS, type Budget } from './budgets.ts'
+import { UNLIMITED } from './devnet.ts'
 import type { Row } from './row.ts'
+import { median } from './statistics.ts'
 
 const LEAST_RESHARES = 3
 
@@ -25,13 +27,13 @@ type SetOptions = {
   operators: number
   pace: Pace
   /** Seconds until a reshare stands in the log. */
-  budget: number
+  budget: Budget
 }
 
 /** Four operators that do nothing else. */
 export function reshareRows(): Promise<Row[]> {
   const pace = { apps: 2 }
-  const four = { operators: 4, pace, budget: 2 }
+  const four = { operators: 4, pace, budget: BUDGETS.smallReshareSeconds }
   return measureSet(four, async (devnet) => {
     const isDone = ({ posted }: Reshare) => Number.isFinite(posted)
     while ((await readReshares(devnet, pace)).apps.filter(isDone).length < LEAST_RESHARES)
@@ -89,7 +91,7 @@ export async function measureSet(
         name: `${name}: transactions an epoch`,
         value: postsAnEpoch,
         unit: 'transactions',
-        budget: 1,
+        budget: BUDGETS.transactionsPerEpoch,
         why: 'Another operator posts when the first one’s entry was not in a block after some seconds.',
       },
       ...rows,

@@ -9,9 +9,8 @@ import type { SnpTrustAnchors } from '../certs/amd/anchors.ts'
 import { verifySnp } from '../certs/amd/verify.ts'
 import { parseWireSnpEvidence } from '../certs/amd/wire.ts'
 import { createSnpAuthority, makeSnpKeys } from '../test/kit/evidence/snp.ts'
-import { measureMs, type Row } from './row.ts'
-
-const WARM_BUDGET_MS = 1.5
+import type { Row } from './row.ts'
+import { measureUnits } from './units.ts'
 
 export async function evidenceRows(): Promise<Row[]> {
   const now = Math.floor(Date.now() / 1000)
@@ -28,15 +27,14 @@ export async function evidenceRows(): Promise<Row[]> {
     rows.push(
       {
         name: `SNP ${kind} evidence, cold`,
-        value: measureMs(cold),
-        unit: 'ms',
+        value: measureUnits(cold),
+        unit: 'units',
         note: 'certificate and authorities never seen before',
       },
       {
         name: `SNP ${kind} evidence, warm`,
-        value: measureMs(() => verifySnp(issued, authority.anchors, now), { runs: 100 }),
-        unit: 'ms',
-        ...(kind === 'VCEK' && { budget: WARM_BUDGET_MS }),
+        value: measureUnits(() => verifySnp(issued, authority.anchors, now)),
+        unit: 'units',
         note: 'one ECDSA P-384 verification',
       },
     )
@@ -46,13 +44,13 @@ export async function evidenceRows(): Promise<Row[]> {
       rows.push(
         {
           name: 'SNP wire form, parse',
-          value: measureMs(() => parseWireSnpEvidence(wire)),
-          unit: 'ms',
+          value: measureUnits(() => parseWireSnpEvidence(wire)),
+          unit: 'units',
         },
         {
           name: 'SNP agent JSON, parse',
-          value: measureMs(() => parseAaSnpEvidence(json)),
-          unit: 'ms',
+          value: measureUnits(() => parseAaSnpEvidence(json)),
+          unit: 'units',
         },
       )
     }

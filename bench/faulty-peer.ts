@@ -10,7 +10,8 @@ import { createServer } from 'node:net'
 import { parseSecretsRequest } from '../sdk/wire/secrets.ts'
 import type { Devnet, DevnetOptions } from '../toolkit/sim/devnet.ts'
 import { podBodies } from './answers.ts'
-import { cpuSecondsOf } from './devnet.ts'
+import { BUDGETS } from './budgets.ts'
+import { cpuSecondsOf } from './cpu.ts'
 import { measureGrants, measureIdle, timesIdle } from './flood.ts'
 import type { Row } from './row.ts'
 import { recordRequest } from './secrets.ts'
@@ -49,7 +50,7 @@ export async function faultyPeerRows(devnet: Devnet): Promise<Row[]> {
     const cpu = (cpuSecondsOf(operator) - before).toFixed(1)
     rows.push({
       ...row,
-      budget: 1.5,
+      budget: BUDGETS.faultyPeerTimesIdle,
       note: `${row.note}; ${responses} responses, ${cpu} s of CPU with the grants`,
     })
   }

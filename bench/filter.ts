@@ -15,7 +15,9 @@ import { describeSpec } from '../test/boot/container-agent.ts'
 import { createGuest } from '../test/helper/containers/kit.ts'
 import { canFilter, createNamespace, type Namespace } from '../test/kit/namespaces.ts'
 import { container, podYaml, prepare } from '../test/policy/prepare/kit.ts'
-import { type Row, treeCpuMs } from './row.ts'
+import { BUDGETS } from './budgets.ts'
+import { treeCpuSeconds } from './cpu.ts'
+import type { Row } from './row.ts'
 
 const RUNS = 20
 const PAUSE = { annotations: { 'io.katacontainers.pkg.oci.container_type': 'pod_sandbox' } }
@@ -34,9 +36,9 @@ export async function filterRows(): Promise<Row[]> {
     const guest = createGuest(mkdtempSync(join(folder, 'guest-')), program, initdataToml)
     symlinkSync(pod.path, guest.path(NETWORK_FILE))
     const spec = describeSpec(guest.path('container-0'), [], PAUSE)
-    const first = treeCpuMs()
+    const first = treeCpuSeconds()
     await (await guest.create({ command: 'true', spec })).wait()
-    return treeCpuMs() - first
+    return 1000 * (treeCpuSeconds() - first)
   }
   try {
     await bundleGuest(program)
@@ -54,10 +56,15 @@ export async function filterRows(): Promise<Row[]> {
         name: 'packet filter, added CPU time',
         value: after - before,
         unit: 'ms',
-        budget: 100,
+        budget: BUDGETS.filterAddedMs,
         note,
       },
-      { name: 'packet filter, lasting processes', value: processes, unit: 'processes', budget: 0 },
+      {
+        name: 'packet filter, lasting processes',
+        value: processes,
+        unit: 'processes',
+        budget: BUDGETS.filterProcesses,
+      },
     ]
   } finally {
     await cleanup.run()

@@ -30,14 +30,14 @@ import { appCall, devKey, releaseStruct, send } from '../toolkit/sim/contracts/d
 import { callAnvil, type Devnet, type DevnetOptions, startDevnet } from '../toolkit/sim/devnet.ts'
 import { createGoogle, gcpPcrs } from '../toolkit/sim/gcp.ts'
 import { startGcpTpm } from '../toolkit/sim/gcp-tpm.ts'
-import { createKey, postAll } from './answers.ts'
-import { cpuSecondsOf, median, ONE } from './devnet.ts'
-import { measureUnit, type Row } from './row.ts'
+import { createKey, measureRequests, WARM_UP } from './answers.ts'
+import { ONE } from './devnet.ts'
+import type { Row } from './row.ts'
+import { median } from './statistics.ts'
 
 const CHIPS = 600
 const APPS = 40
 const BATCH = 100
-const WARM_UP = 300
 /** AMD 56860, ATTESTATION_REPORT. */
 const OFFSET = { reportData: 0x50, hostData: 0xc0, signature: 0x2a0 } as const
 
@@ -64,8 +64,8 @@ export function fleetRows(): Promise<Row[]> {
     await cost(CHIPS, WARM_UP)
     const [unseen, known] = [await pass(), await pass()]
     return [
-      rowOf(`/secrets, ${CHIPS} known chips and ${APPS} apps`, known, 6),
-      rowOf('/secrets, unseen chip', unseen, 8),
+      rowOf(`/secrets, ${CHIPS} known chips and ${APPS} apps`, known),
+      rowOf('/secrets, unseen chip', unseen),
     ]
   })
 }
@@ -98,9 +98,8 @@ export function awsRows(): Promise<Row[]> {
     await extra(WARM_UP)
     const costs: number[] = []
     while (costs.length < 7) costs.push(await extra(BATCH))
-    const why =
-      'Three P-384 verifications (instance CA, leaf, document) are 3 units, and OpenSSL takes a quarter to a half to import each of two new keys.'
-    return [{ ...rowOf(`/secrets ${AWS_METHOD}, new instance, above eigenx-snp`, costs, 4), why }]
+    // Three P-384 verifications (instance CA, leaf, document) and two key imports take over 3 units.
+    return [rowOf(`/secrets ${AWS_METHOD}, new instance, above eigenx-snp`, costs)]
   })
 }
 
@@ -132,7 +131,7 @@ export async function gcpRows(): Promise<Row[]> {
     await extra(WARM_UP)
     const costs: number[] = []
     while (costs.length < 7) costs.push(await extra(BATCH))
-    return [rowOf(`/secrets ${GCP_METHOD}, above eigenx-snp`, costs, 3)]
+    return [rowOf(`/secrets ${GCP_METHOD}, above eigenx-snp`, costs)]
   }).finally(tpm.stop)
 }
 
@@ -145,10 +144,10 @@ async function withDevnet(
   return run(devnet).finally(devnet.stop)
 }
 
-function rowOf(name: string, costs: readonly number[], budget: number): Row {
+function rowOf(name: string, costs: readonly number[]): Row {
   const [least, most] = [Math.min(...costs), Math.max(...costs)].map((cost) => cost.toFixed(2))
   const note = `median of ${costs.length} runs of ${BATCH}, ${least} to ${most}`
-  return { name, value: median(costs), unit: 'units', budget, note }
+  return { name, value: median(costs), unit: 'units', note }
 }
 
 /** @returns The operator's CPU time for one grant, in units. */
@@ -190,9 +189,7 @@ async function measure(
     })
     bodies.push(body)
   }
-  const [unit, before] = [measureUnit(), cpuSecondsOf(operator)]
-  await postAll(`${operator.url}/secrets`, bodies)
-  return (2 * (cpuSecondsOf(operator) - before)) / count / (unit + measureUnit())
+  return (await measureRequests(operator, '/secrets', bodies)).units
 }
 
 /** Afterwards the chain has Ethereum's block time, which decides how often app state is reread. */

@@ -3,8 +3,8 @@ import { connect } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Operator } from '../toolkit/sim/operators.ts'
 import type { CostlyRequest } from './costly-requests.ts'
-import { median } from './devnet.ts'
 import type { Row } from './row.ts'
+import { median } from './statistics.ts'
 
 /** The default of `limits.secrets.per_second` is ten. */
 const FLOOD_INTERVAL_MS = 100

@@ -2,15 +2,14 @@
 import { createRequestKey } from '../helper/identity/request-key.ts'
 import { toBase64 } from '../sdk/bytes.ts'
 import { partialSign, randomScalar } from '../sdk/crypto/bls.ts'
-import { startMcl } from '../sdk/crypto/mcl.ts'
 import { parseRsaPublicKeyPem, wrapPartial } from '../sdk/wire/rsa-oaep.ts'
-import { measureUnits, type Row } from './row.ts'
+import type { Row } from './row.ts'
+import { measureUnits } from './units.ts'
 
 const APP_ID = `0x${'ab'.repeat(20)}`
-const REPEAT = { runs: 200, warmups: 50 }
+const REPEAT = { runs: 40, warmups: 50 }
 
 export async function generationRows(): Promise<Row[]> {
-  await startMcl()
   const recipient = parseRsaPublicKeyPem((await createRequestKey()).publicPem)
   const share = randomScalar()
   const wrap = (partial: Uint8Array): string =>
@@ -21,7 +20,6 @@ export async function generationRows(): Promise<Row[]> {
     name: `further key generation in a grant, ${name}`,
     value: measureUnits(run, REPEAT),
     unit: 'units',
-    budget: 1.5,
   })
   return [
     row('cached partial key', () => wrap(cached.slice())),

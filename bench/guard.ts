@@ -1,7 +1,7 @@
 /**
  * What guarded start adds to a container, below a stand-in for kata-agent.
  *
- * The added time is the difference of two means, so it varies widely. The CDH is a stand-in too.
+ * The added time is the median difference of alternating starts. The CDH is a stand-in too.
  * @module
  */
 import { mkdtempSync, readdirSync, readFileSync, realpathSync, rmSync } from 'node:fs'
@@ -14,15 +14,20 @@ import { startMarkedProcess } from '../test/boot/marked-agent.ts'
 import { createGuest } from '../test/helper/containers/kit.ts'
 import { PROXY_IMAGE, specOf, startMarkedGuest } from '../test/helper/containers/marked-kit.ts'
 import { container, podYaml, prepare } from '../test/policy/prepare/kit.ts'
-import { type Row, treeCpuMs } from './row.ts'
+import { BUDGETS } from './budgets.ts'
+import { treeCpuSeconds } from './cpu.ts'
+import type { Row } from './row.ts'
+import { median } from './statistics.ts'
 
-const RUNS = 10
+const RUNS = 15
 const URL = `postgres://app:${placeholderOf('PASSWORD')}@localhost/app`
 const ENV = [
   { name: 'API_TOKEN', value: 'sealed.TOKEN' },
   { name: 'URL', value: URL },
 ]
 const POD = podYaml({}, [container({ env: ENV }), container({ name: 'proxy', image: PROXY_IMAGE })])
+
+type Start = () => Promise<{ guardExited: Promise<unknown> }>
 
 function specWithUrl(args: string[]): ReturnType<typeof specOf> {
   const spec = specOf(args)
@@ -42,34 +47,43 @@ export async function guardRows(): Promise<Row[]> {
   marked.state.environment.set('PASSWORD', { value: 'example-value', sealed: true })
   try {
     const spec = specWithUrl(['/bin/true'])
-    const before = await measureCpuMs(() =>
+    const startPlain: Start = () =>
       startMarkedProcess({
         agent: plain.path('agent'),
         bundle: plain.path('bundle'),
         spec: { ...spec, process: { args: ['/bin/true'], env: [] } },
-      }),
-    )
-    const after = await measureCpuMs(() => marked.start(spec))
-    const probe = await measureCpuMs(() => marked.start(spec, { exec: spec.process }))
+      })
+    const runs: Record<'plain' | 'guarded' | 'probe', number>[] = []
+    while (runs.length < RUNS)
+      runs.push({
+        plain: await measureCpuMs(startPlain),
+        guarded: await measureCpuMs(() => marked.start(spec)),
+        probe: await measureCpuMs(() => marked.start(spec, { exec: spec.process })),
+      })
+
     const running = await marked.start(specWithUrl(['/bin/sleep', '2']))
     await sleep(1000)
     const kept = anonymousMibOf(program)
     await running.output
-    const note = `a secret, a placeholder and a second pull; ${Math.round(before)} ms without guarded start`
+    const note = `a secret, a placeholder and a second pull; ${Math.round(median(runs.map((run) => run.plain)))} ms without guarded start`
     return [
       {
         name: 'guarded start, added CPU time',
-        value: after - before,
+        value: median(runs.map((run) => run.guarded - run.plain)),
         unit: 'ms',
-        budget: 150,
+        budget: BUDGETS.guardAddedMs,
         note,
       },
-      { name: 'guarded start, CPU time of an exec probe', value: probe, unit: 'ms' },
+      {
+        name: 'guarded start, CPU time of an exec probe',
+        value: median(runs.map((run) => run.probe)),
+        unit: 'ms',
+      },
       {
         name: 'guarded start, anonymous memory kept',
         value: kept,
         unit: 'MiB',
-        budget: 15,
+        budget: BUDGETS.guardKeptMib,
         note: 'all processes of the guard, a second after the container started',
       },
     ]
@@ -79,14 +93,11 @@ export async function guardRows(): Promise<Row[]> {
   }
 }
 
-/** The mean CPU time of this process, which serves the secrets, and of its children. */
-async function measureCpuMs(
-  start: () => Promise<{ guardExited: Promise<unknown> }>,
-): Promise<number> {
+/** The CPU time of this process, which serves the secrets, and of its children. */
+async function measureCpuMs(start: Start): Promise<number> {
+  const before = treeCpuSeconds()
   await (await start()).guardExited
-  const first = treeCpuMs()
-  for (let run = 0; run < RUNS; run++) await (await start()).guardExited
-  return (treeCpuMs() - first) / RUNS
+  return 1000 * (treeCpuSeconds() - before)
 }
 
 function anonymousMibOf(program: string): number {

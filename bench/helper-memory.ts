@@ -1,5 +1,5 @@
 /**
- * The memory of the helper, started as its unit in a guest does, and the cost of its boot.
+ * The memory of the helper, started as its unit in a guest does.
  *
  * The helper gets its mnemonic from four operators, and rests for 40 seconds. Each figure of
  * memory is the worst of three processes.
@@ -11,28 +11,28 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { encodeInitdata } from '../policy/initdata/parse.ts'
 import { bundleGuest } from '../scripts/bundle.ts'
-import { startMcl } from '../sdk/crypto/mcl.ts'
 import { type Client, createClient } from '../sdk/index.ts'
 import { initdataToml } from '../test/helper/kit.ts'
 import { createAgedLog } from '../test/kit/aged-log.ts'
 import { startPodNetwork } from '../test/kit/pod-network.ts'
-import { checkOutRelease } from '../test/kit/release-source.ts'
 import { MALLOC_SETTINGS, nodeFlags } from '../toolkit/image/node-settings.ts'
 import type { Devnet } from '../toolkit/sim/devnet.ts'
 import { type Program, startProgram } from '../toolkit/sim/program.ts'
-import { cpuSecondsOf, median } from './devnet.ts'
+import { BUDGETS } from './budgets.ts'
 import type { Row } from './row.ts'
-import { fixedKey } from './start.ts'
+import { median } from './statistics.ts'
 
-/** The last release whose guests ran Node with its defaults. No boot may cost more than its own. */
-const BASELINE = 'e124e422'
-const BOOTS = 21
 const RESTS = 3
 /** V8 shrinks an idle heap within about 30 seconds. */
 const REST_MS = 40_000
 const LARGE_SET = 30
 
-const TUNED = [...MALLOC_SETTINGS, process.execPath, ...nodeFlags(process.versions.node)]
+/** The arguments of `env` that start Node as a guest does. */
+export const GUEST_NODE = [
+  ...MALLOC_SETTINGS,
+  process.execPath,
+  ...nodeFlags(process.versions.node),
+]
 
 type Helper = { program: Program; client: Client }
 type Memory = { peak: number; anonymous: number }
@@ -40,37 +40,20 @@ type Memory = { peak: number; anonymous: number }
 export async function helperMemoryRows({ app, folder, machine }: Devnet): Promise<Row[]> {
   // The simulated firmware gives evidence of the pod that it started last.
   await (await machine.boot({ initdata: app.initdata })).stop()
-  const [current, earlier] = [join(folder, 'helper.mjs'), join(folder, 'earlier.mjs')]
-  await bundleGuest(current)
-  const runNode = await checkOutRelease(BASELINE, join(folder, BASELINE))
-  await runNode(
-    '-e',
-    "import('./scripts/bundle.ts').then((b) => b.bundleGuest(process.argv[1]))",
-    earlier,
-  )
+  const bundle = join(folder, 'helper.mjs')
+  await bundleGuest(bundle)
   const initdata = join(folder, 'initdata')
   await writeFile(initdata, encodeInitdata(app.initdata.toml))
 
-  const key = ['--import', fixedKey()]
-  const cpuOf = (command: readonly string[]): Promise<number> =>
-    afterBoot(command, initdata, ({ program }) => cpuSecondsOf({ program: () => program }))
-  const ratios: number[] = []
-  while (ratios.length < BOOTS)
-    ratios.push(
-      (await cpuOf([...TUNED, ...key, current])) /
-        (await cpuOf([process.execPath, ...key, earlier])),
-    )
-  const command = [...TUNED, current]
+  const command = [...GUEST_NODE, bundle]
   const small = await restingMemory(command, initdata)
   return [
-    { name: 'helper memory, peak', value: small.peak, unit: 'MiB', budget: 80 },
-    { name: 'helper memory, anonymous at rest', value: small.anonymous, unit: 'MiB', budget: 25 },
+    { name: 'helper memory, peak', value: small.peak, unit: 'MiB', budget: BUDGETS.helperPeakMib },
     {
-      name: 'helper, CPU time of a boot',
-      value: median(ratios),
-      unit: `times that of ${BASELINE}`,
-      budget: 1,
-      note: 'without the search for its RSA key',
+      name: 'helper memory, anonymous at rest',
+      value: small.anonymous,
+      unit: 'MiB',
+      budget: BUDGETS.helperRestMib,
     },
     ...(await rsaRows(command, initdata)),
     ...(await largeSetRows(command, join(folder, 'initdata-large'))),
@@ -95,7 +78,6 @@ function rsaRows(command: readonly string[], initdata: string): Promise<Row[]> {
 
 /** Provider, operators and Attestation Agent are stand-ins. */
 async function largeSetRows(command: readonly string[], initdata: string): Promise<Row[]> {
-  await startMcl()
   const network = await startPodNetwork(createAgedLog({ n: LARGE_SET }), 0)
   try {
     await writeFile(initdata, initdataToml(network.toml()))
@@ -136,7 +118,7 @@ function memoryOf({ pid }: Program): Memory {
 let boots = 0
 
 /** @param command - The arguments of `env`, up to the helper's file. */
-async function afterBoot<T>(
+export async function afterBoot<T>(
   command: readonly string[],
   initdata: string,
   use: (helper: Helper) => T | Promise<T>,

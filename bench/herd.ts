@@ -16,13 +16,13 @@ import { createRequestKey } from '../helper/identity/request-key.ts'
 import { createQuorumViewer } from '../helper/quorum/read-chain.ts'
 import { type HttpExchange, requestBytes } from '../sdk/http/node-http.ts'
 import type { Devnet } from '../toolkit/sim/devnet.ts'
-import { cpuSecondsOf } from './devnet.ts'
+import { BUDGETS } from './budgets.ts'
+import { cpuSecondsOf } from './cpu.ts'
 import { simulateHerd } from './herd-model.ts'
 import type { Row } from './row.ts'
 import { DEFAULT_LIMIT, sharedAddressRows } from './shared-address.ts'
 
 const IDEAL_SECONDS = 10
-const MAX_TIMES = 2
 const CALLERS = 8
 const MEASURED_PODS = 60
 /** Making one takes longer than all that is measured. Evidence names it, and is new for each pod. */
@@ -43,7 +43,7 @@ export async function herdRows(devnet: Devnet): Promise<Row[]> {
       name: `the last key of ${count} pods at once`,
       value: times,
       unit: `times ${IDEAL_SECONDS} s`,
-      budget: MAX_TIMES,
+      budget: BUDGETS.herdTimesIdeal,
       note: `${herd.seconds.toFixed(1)} s of this machine, ${herd.wallSeconds.toFixed(1)} s by the clock`,
     },
   ]
@@ -72,7 +72,7 @@ export async function herdModelRows(): Promise<Row[]> {
       name: `model: the last key of ${size.pods} pods, ${size.operators} operators`,
       value: lastMs / idealMs,
       unit: `times ${Math.round(idealMs / 1000)} s`,
-      budget: MAX_TIMES,
+      budget: BUDGETS.herdTimesIdeal,
       note: `${tries.toFixed(1)} tries of a pod at an operator`,
     }
   })

@@ -22,26 +22,19 @@ import { NODE_FLAGS } from '../toolkit/release/prepare/https-objects.ts'
 import { findFreePorts } from '../toolkit/sim/operators.ts'
 import { type Program, startProgram } from '../toolkit/sim/program.ts'
 import { createTestHelper } from '../toolkit/sim/testing.ts'
+import { BUDGETS } from './budgets.ts'
+import { cpuSecondsOf } from './cpu.ts'
 import type { Row } from './row.ts'
+import { measurePairs } from './statistics.ts'
 
 const REQUESTS = 20_000
+const PAIRS = 7
 const PAGE = Buffer.alloc(1024, 'a')
 
 type Proxy = { port: number; program: Program }
 
-const readProc = ({ program }: Proxy, file: string): string =>
-  readFileSync(`/proc/${program.pid}/${file}`, 'utf8')
-
-/** utime and stime of proc_pid_stat(5), in ticks of 10 ms. */
-function cpuSeconds(proxy: Proxy): number {
-  const fields = readProc(proxy, 'stat')
-    .replace(/^.*\) /, '')
-    .split(' ')
-  return (Number(fields[11]) + Number(fields[12])) / 100
-}
-
-const peakMiB = (proxy: Proxy): number =>
-  Number(/VmHWM:\s+(\d+)/.exec(readProc(proxy, 'status'))?.[1]) / 1024
+const peakMiB = ({ program }: Proxy): number =>
+  Number(/VmHWM:\s+(\d+)/.exec(readFileSync(`/proc/${program.pid}/status`, 'utf8'))?.[1]) / 1024
 
 /** Opens the connections in groups, and then keeps a request in progress on each. */
 async function load({ port }: Proxy, connections: number, requests: number): Promise<void> {
@@ -70,12 +63,17 @@ async function load({ port }: Proxy, connections: number, requests: number): Pro
   }
 }
 
-/** By the proxy's own processor time, because the client and the app share the machine. */
+/** The proxy's own CPU time, because the client and the app share the machine. */
+async function measureCpuSeconds(proxy: Proxy, requests: number): Promise<number> {
+  const program = (): Program => proxy.program
+  const before = cpuSecondsOf({ program })
+  await load(proxy, 32, requests)
+  return cpuSecondsOf({ program }) - before
+}
+
 async function measureRate(name: string, proxy: Proxy): Promise<Row> {
-  await load(proxy, 32, REQUESTS / 4)
-  const before = cpuSeconds(proxy)
-  await load(proxy, 32, REQUESTS)
-  const value = REQUESTS / (cpuSeconds(proxy) - before)
+  await measureCpuSeconds(proxy, REQUESTS / 4)
+  const value = REQUESTS / (await measureCpuSeconds(proxy, REQUESTS))
   const note = '1 KiB responses on 32 connections'
   return { name: `${name}, requests a second on one core`, value, unit: '1/s', note }
 }
@@ -121,17 +119,21 @@ https://localhost:${other} {\nbind 127.0.0.1\ntls cert.pem key.pem\nreverse_prox
     for (const [kind, requests] of Object.entries({ idle: 0, busy: REQUESTS })) {
       await load(sidecar, 1000, requests)
       const name = `HTTPS sidecar, peak memory with 1,000 ${kind} connections`
-      rows.push({ name, value: peakMiB(sidecar), unit: 'MiB', budget: 192 })
+      rows.push({ name, value: peakMiB(sidecar), unit: 'MiB', budget: BUDGETS.sidecarMib })
     }
     const rate = await measureRate('HTTPS sidecar', sidecar)
     if (!runsWith('caddy')) return [...rows, rate]
-    const caddy = await measureRate('Caddy', await start(other, 'caddy', 'run'))
+
+    const caddy = await start(other, 'caddy', 'run')
+    const caddyRate = await measureRate('Caddy', caddy)
+    const batchOf = (proxy: Proxy) => (): Promise<number> => measureCpuSeconds(proxy, REQUESTS / 4)
+    const ratio = await measurePairs(PAIRS, batchOf(sidecar), batchOf(caddy))
     const name = 'HTTPS sidecar, processor time for a request, relative to Caddy'
     return [
       ...rows,
       rate,
-      caddy,
-      { name, value: caddy.value / rate.value, unit: 'times', budget: 2 },
+      caddyRate,
+      { name, ...ratio, unit: 'times', budget: BUDGETS.sidecarTimesCaddy },
     ]
   } finally {
     await cleanup.run()

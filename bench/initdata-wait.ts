@@ -15,6 +15,7 @@ import { readProgram } from '../toolkit/image/input.ts'
 import { installHelper } from '../toolkit/image/install.ts'
 import { BOOT_TARGET } from '../toolkit/image/layout.ts'
 import { Rootfs } from '../toolkit/image/rootfs.ts'
+import { BUDGETS } from './budgets.ts'
 import type { Row } from './row.ts'
 
 const LOG = '/run/helper.log'
@@ -56,7 +57,7 @@ export async function initdataWaitRows(): Promise<Row[]> {
         name: 'helper in a Kata guest, idle before the initdata exists',
         value: Math.max(0, -leadMs),
         unit: 'ms',
-        budget: 0,
+        budget: BUDGETS.initdataWaitMs,
         note: `the initdata was there ${leadMs} ms before the helper looked for it`,
       },
     ]

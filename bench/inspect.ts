@@ -12,7 +12,8 @@ import { chooseApp, DEMO_POD, waitForFinality } from '../toolkit/sim/app.ts'
 import { appCall, createApp, devKey, releaseStruct, send } from '../toolkit/sim/contracts/deploy.ts'
 import { callAnvil, type Devnet, type DevnetOptions } from '../toolkit/sim/devnet.ts'
 import { networkOf } from '../toolkit/sim/inspection.ts'
-import { cpuSecondsOfChildren } from './devnet.ts'
+import { BUDGETS } from './budgets.ts'
+import { cpuSecondsOfChildren } from './cpu.ts'
 import type { Row } from './row.ts'
 
 const RELEASES = 100
@@ -41,7 +42,12 @@ export async function inspectRows(devnet: Devnet): Promise<Row[]> {
     registry.resources.clear()
     const { value, cpu } = await measure(command, `${RELEASES} releases had this key`)
     return [
-      { name: `inspect, ${RELEASES} disclosed releases`, value, unit: 's', budget: 3 },
+      {
+        name: `inspect, ${RELEASES} disclosed releases`,
+        value,
+        unit: 's',
+        budget: BUDGETS.inspectSeconds,
+      },
       { name: 'CPU time of that command', value: cpu, unit: 's' },
       { name: 'with the provenance and command of each image', value: verified.value, unit: 's' },
       { name: 'CPU time of the same with --strict', value: reviewed.cpu, unit: 's' },

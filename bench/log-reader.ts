@@ -11,7 +11,9 @@ import { type Recipient, readRecipient } from '../helper/logs/age.ts'
 import { encryptLine } from '../helper/logs/line.ts'
 import { MAX_LOG_RECIPIENTS } from '../policy/container-guard.ts'
 import { bundleCli } from '../scripts/bundle.ts'
-import { measureUnit, type Row } from './row.ts'
+import { BUDGETS } from './budgets.ts'
+import type { Row } from './row.ts'
+import { startConverter } from './units.ts'
 
 const TEXT = `${'a line of the log '.repeat(5)}\n`
 const LINES = 2000
@@ -59,14 +61,14 @@ async function speedRows(folder: string, recipients: Recipient[]): Promise<Row[]
   const startUp = await runLogs(folder, 1, encrypt(1, text, recipients), text.length)
   const rows: Row[] = []
   for (const position of [1, recipients.length]) {
-    const before = measureUnit()
+    const toUnits = startConverter()
     const { seconds } = await runLogs(folder, position, [lines], LINES * text.length)
-    const value = (2 * (seconds - startUp.seconds)) / LINES / (before + measureUnit())
+    const value = toUnits(seconds - startUp.seconds) / LINES
     rows.push({
       name: `logs, one encrypted line for recipient ${position} of ${recipients.length}`,
       value,
       unit: 'units',
-      budget: 0.5,
+      budget: BUDGETS.logLineUnits,
     })
   }
   return rows
@@ -82,7 +84,13 @@ async function memoryRow(folder: string, recipients: Recipient[]): Promise<Row> 
   }
   const { mib } = await runLogs(folder, 1, asJson(), count * text.length, PAUSE_MS)
   const note = 'one line of JSON, and a reader that first waits'
-  return { name: 'logs, peak memory for 400 MB', value: mib, unit: 'MiB', budget: 128, note }
+  return {
+    name: 'logs, peak memory for 400 MB',
+    value: mib,
+    unit: 'MiB',
+    budget: BUDGETS.logsMib,
+    note,
+  }
 }
 
 async function runLogs(

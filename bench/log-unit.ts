@@ -6,6 +6,7 @@ import { generateIdentity, identityToRecipient } from 'age-encryption'
 import { bundleGuest } from '../scripts/bundle.ts'
 import { createGuest } from '../test/helper/containers/kit.ts'
 import { prepare } from '../test/policy/prepare/kit.ts'
+import { BUDGETS } from './budgets.ts'
 import type { Row } from './row.ts'
 
 const CONTAINERS = 4
@@ -37,7 +38,13 @@ export async function logUnitRows(): Promise<Row[]> {
     const seconds = (performance.now() - started) / 1000
     const note = `${CONTAINERS} containers write ${MIB_EACH} MiB each, to ${RECIPIENTS} recipients`
     return [
-      { name: 'log unit memory, anonymous peak', value: anonymous, unit: 'MiB', budget: 30, note },
+      {
+        name: 'log unit memory, anonymous peak',
+        value: anonymous,
+        unit: 'MiB',
+        budget: BUDGETS.logUnitMib,
+        note,
+      },
       {
         name: 'log unit memory, peak',
         value: mib('VmHWM'),

@@ -17,7 +17,6 @@ import {
   PROBES_PER_REGISTRY,
 } from '../kms/start/chain-probes.ts'
 import { readOperatorSet } from '../sdk/chain/operators.ts'
-import { startMcl } from '../sdk/crypto/mcl.ts'
 import { NO_OUTPUT } from '../sdk/protocol/terms.ts'
 import { AGED_CONTRACTS, type AgedChain, startAgedChain } from '../test/kit/aged-chain.ts'
 import { followAsClient, openFollower, POLL_MS, readerOf } from '../test/kit/aged-follower.ts'
@@ -28,6 +27,7 @@ import {
   EPOCHS_A_YEAR,
   epochAt,
 } from '../test/kit/aged-log.ts'
+import { BUDGETS } from './budgets.ts'
 import type { Row } from './row.ts'
 
 const FIVE_YEARS = 5 * EPOCHS_A_YEAR
@@ -39,7 +39,6 @@ const IDLE_POLLS = { warmup: 64, counted: 740 }
 type Scenario = Partial<AgedChain> & { epoch?: number; n?: number }
 
 export async function logRows(): Promise<Row[]> {
-  await startMcl()
   const pruned = { isArchive: false }
   const body = new Uint8Array(65_536)
   const junk = Array.from({ length: 1024 }, (_, i) => ({
@@ -52,7 +51,7 @@ export async function logRows(): Promise<Row[]> {
     name,
     value: await measure(scenario, follow),
     unit: 'RPC calls',
-    budget: 500,
+    budget: BUDGETS.joinRpcCalls,
   })
   return [
     await calls('joining operator, first day, no archive node', { ...pruned, epoch: 10 }, join),
@@ -71,13 +70,13 @@ export async function logRows(): Promise<Row[]> {
     ),
     {
       ...(await calls('`kms recover`, five years, no archive node', pruned, recover)),
-      budget: 2000,
+      budget: BUDGETS.recoverRpcCalls,
     },
     {
       name: 'idle operator, per RPC provider',
       value: await measure(pruned, idle),
       unit: 'RPC calls a day',
-      budget: 15_000,
+      budget: BUDGETS.idleRpcCalls,
       note: 'scaled from two epochs, without its own transactions',
     },
   ]

@@ -15,9 +15,12 @@ import { startRpcProxy } from '../test/kit/rpc-proxy.ts'
 import { randomSalt } from '../toolkit/sim/contracts/deploy.ts'
 import { type Devnet, startDevnet } from '../toolkit/sim/devnet.ts'
 import { openPlatform, type Platform } from '../toolkit/sim/platform.ts'
-import { cpuSecondsOf, median, memoryOf } from './devnet.ts'
+import { BUDGETS } from './budgets.ts'
+import { cpuSecondsOf } from './cpu.ts'
+import { memoryOf } from './devnet.ts'
 import { readReshares } from './epochs.ts'
 import type { Row } from './row.ts'
+import { median } from './statistics.ts'
 
 /** Reads a second. The default of 50 needs four cores, because all processes share this machine. */
 const QUOTA = availableParallelism() >= 4 ? 50 : 25
@@ -28,7 +31,7 @@ const PAUSE_MS = 2_000
 /** Operators call the tenant's provider every 15 seconds. */
 const PAUSE_PHASE_MS = 18_000
 const RESHARE_SECONDS = 20
-/** The manager changes to a new key version within 30 seconds. */
+/** The manager changes to a new key version within about 30 seconds. */
 const RESHARE_PHASE_MS = 35_000
 /** The manager's heap takes about this long to reach its working size. */
 const FLOOD_MS = 40_000
@@ -152,7 +155,7 @@ async function measureSteady(name: string, read: Read, event: Promise<void>): Pr
     name: `failed reads at 80 % of the quota, during ${name}`,
     value: outcomes.length - count(outcomes, 'served'),
     unit: 'reads',
-    budget: 0,
+    budget: BUDGETS.failedReads,
     note: describe(outcomes, STEADY_RATE),
     why: `The operators, the manager and the chain share ${availableParallelism()} cores.`,
   }
@@ -175,13 +178,13 @@ async function measureFlood(read: Read, { program }: ManagerProgram): Promise<Ro
       name: 'peak resident memory of the manager at ten times the quota',
       value: await peakMib,
       unit: 'MiB',
-      budget: 256,
+      budget: BUDGETS.managerMib,
     },
     {
       name: 'reads at that rate with neither a secret nor Retry-After',
       value: outcomes.length - count(outcomes, 'served') - count(outcomes, 'shed'),
       unit: 'reads',
-      budget: 0,
+      budget: BUDGETS.unansweredReads,
       note: describe(outcomes, FLOOD_RATE),
       why: 'A manager that lacks CPU time accepts connections late.',
     },

@@ -35,7 +35,7 @@ import type { Output } from '../sdk/protocol/types.ts'
 import { dealUnchecked } from '../test/kms/epoch/byzantine/forge.ts'
 import { createWorld, DOMAIN, type Identity, seededRng, turn } from '../test/kms/epoch/kit.ts'
 import { depsOf } from '../test/kms/epoch/sim-ports.ts'
-import { measureUnit, processorSeconds } from './row.ts'
+import { ownCpuSeconds } from './cpu.ts'
 
 const MAX_TURNS = 200
 const rng = seededRng(1, 'others')
@@ -72,21 +72,19 @@ export async function measureMember(n: number) {
   const node = await openEpochNode({ ...deps, peers }, world.options)
   sim.node = node
 
-  const before = measureUnit()
   let seconds = 0
   for (let i = 0; i < MAX_TURNS && node.keyRing().outputs.length < 2; i++) {
     const messages = [...heard]
     heard.clear()
     const answers = (await Promise.all(messages.map((message) => answer(others, message)))).flat()
-    const begun = processorSeconds()
+    const begun = ownCpuSeconds()
     for (const message of answers) void node.handler.receive(message)
     await turn(world)
-    seconds += processorSeconds() - begun
+    seconds += ownCpuSeconds() - begun
   }
   const made = node.keyRing().outputs[1]
   if (made === undefined) throw new Error('the reshare left no output')
-  const units = (2 * seconds) / (before + measureUnit())
-  return { units, seconds, bytes: sent.bytes, dealingBytes: sent.dealing, output: made }
+  return { seconds, bytes: sent.bytes, dealingBytes: sent.dealing, output: made }
 }
 
 /** A key that all operators of a set share, as an output of epoch 0 that is in force. */

@@ -12,15 +12,15 @@ import { parseSecretsRequest } from '../sdk/wire/secrets.ts'
 import type { Devnet } from '../toolkit/sim/devnet.ts'
 import type { Program } from '../toolkit/sim/program.ts'
 import { podBodies, postAll } from './answers.ts'
-import { CHART_MIB, median, memoryOf } from './devnet.ts'
+import { BUDGETS } from './budgets.ts'
+import { memoryOf } from './devnet.ts'
 import type { Row } from './row.ts'
 import { recordRequest } from './secrets.ts'
+import { median } from './statistics.ts'
 
 const GRANTS = 100_000
 const BATCH = 500
 const WINDOWS = 10
-/** MiB over 50,000 grants: a leak of 42 bytes a grant would exceed it. */
-const MAX_GROWTH = 2
 
 /** Makes the operator collect garbage on SIGURG, and print the bytes of its live objects and buffers. */
 const HEAP_PROBE = `data:text/javascript,${encodeURIComponent(`
@@ -79,14 +79,14 @@ export async function memoryRows(devnet: Devnet): Promise<Row[]> {
       name: 'operator memory after 100,000 grants',
       value: levels.at(-1) ?? Number.NaN,
       unit: 'MiB',
-      budget: CHART_MIB,
+      budget: BUDGETS.operatorMib,
       note: `median of each 10,000: ${levels.map((level) => level.toFixed(0)).join(', ')}`,
     },
     {
       name: 'operator’s live heap, growth over the last 50,000 grants',
       value: atEnd - halfway,
       unit: 'MiB',
-      budget: MAX_GROWTH,
+      budget: BUDGETS.heapGrowthMib,
       note: `${halfway.toFixed(1)} to ${atEnd.toFixed(1)} MiB`,
     },
   ]

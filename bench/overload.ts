@@ -9,9 +9,12 @@ import { Agent, request } from 'node:http'
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Devnet } from '../toolkit/sim/devnet.ts'
 import type { Operator } from '../toolkit/sim/operators.ts'
-import { cpuSecondsOf, median } from './devnet.ts'
-import { measureUnit, type Row } from './row.ts'
+import { BUDGETS } from './budgets.ts'
+import { cpuSecondsOf } from './cpu.ts'
+import type { Row } from './row.ts'
 import { recordRequest } from './secrets.ts'
+import { median } from './statistics.ts'
+import { measureUnit } from './units.ts'
 
 /** A shared machine is not always as fast, so loads are held against what is between them. */
 const ROUNDS = 3
@@ -75,7 +78,7 @@ export async function overloadRows(devnet: Devnet): Promise<Row[]> {
   const idle = ({ before, between }: Round) => (unitsOfGrant(before) + unitsOfGrant(between)) / 2
   const lost = (loaded: 'twice' | 'twenty') =>
     typical((round) => 100 * (1 - idle(round) / unitsOfGrant(round[loaded])))
-  const row = { unit: '%', budget: 10 }
+  const row = { unit: '%', budget: BUDGETS.overloadLostPercent }
   return [
     {
       name: 'grants at capacity',
@@ -98,7 +101,7 @@ export async function overloadRows(devnet: Devnet): Promise<Row[]> {
       ...row,
       name: 'lost at 20 times the load',
       value: lost('twenty'),
-      budget: 40,
+      budget: BUDGETS.floodLostPercent,
       note: describe(rounds.map(({ twenty }) => twenty)),
     },
     {

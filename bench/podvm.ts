@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { assembleBase, LIBRARIES, lacksParts, shell } from '../test/boot/podvm/base.ts'
 import { locateCli, locateGuestBundle } from '../toolkit/built/programs.ts'
+import { BUDGETS } from './budgets.ts'
 import { PROBE } from './log-reader.ts'
 import type { Row } from './row.ts'
 
@@ -27,8 +28,8 @@ cp /bin/true agent; truncate -s 30M agent`,
     )
     const { seconds, mib } = JSON.parse(readFileSync(join(folder, 'usage.json'), 'utf8'))
     return [
-      { name: 'image podvm, CPU time', value: seconds, unit: 's', budget: 60 },
-      { name: 'image podvm, peak memory', value: mib, unit: 'MiB', budget: 512 },
+      { name: 'image podvm, CPU time', value: seconds, unit: 's', budget: BUDGETS.podVmSeconds },
+      { name: 'image podvm, peak memory', value: mib, unit: 'MiB', budget: BUDGETS.podVmMib },
     ]
   } finally {
     rmSync(folder, { recursive: true })

@@ -9,9 +9,11 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { parseSecretsRequest } from '../sdk/wire/secrets.ts'
 import { startDevnet } from '../toolkit/sim/devnet.ts'
 import { podBodies, postAll } from './answers.ts'
-import { median, ONE } from './devnet.ts'
+import { BUDGETS } from './budgets.ts'
+import { ONE } from './devnet.ts'
 import type { Row } from './row.ts'
 import { recordRequest } from './secrets.ts'
+import { median } from './statistics.ts'
 
 const DELAY_MS = 20
 const ROUNDS = 3
@@ -63,7 +65,7 @@ export async function providerRows(): Promise<Row[]> {
         name: `grant latency added by one of three RPC providers that ${fault}`,
         value: 100 * (median(faulty) / median(healthy) - 1),
         unit: '%',
-        budget: 10,
+        budget: BUDGETS.faultyProviderPercent,
         note: `median ${median(faulty).toFixed(0)} ms against ${median(healthy).toFixed(0)} ms; slowest ${Math.max(...faulty).toFixed(0)} ms`,
       })
     }

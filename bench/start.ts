@@ -15,8 +15,11 @@ import { nodeFlags } from '../toolkit/image/node-settings.ts'
 import { DEMO_SECRET } from '../toolkit/sim/app.ts'
 import type { Devnet } from '../toolkit/sim/devnet.ts'
 import { startProgram } from '../toolkit/sim/program.ts'
-import { cpuSecondsOf, cpuSecondsOfChildren, median } from './devnet.ts'
-import { measureUnit, type Row } from './row.ts'
+import { BUDGETS } from './budgets.ts'
+import { cpuSecondsOf, cpuSecondsOfChildren } from './cpu.ts'
+import type { Row } from './row.ts'
+import { median } from './statistics.ts'
+import { startConverter } from './units.ts'
 
 const RUNS = 5
 const WARM_RUNS = 300
@@ -29,32 +32,30 @@ export async function startRows(devnet: Devnet): Promise<Row[]> {
   // The file that guest images get.
   const guest = join(devnet.folder, 'helper.mjs')
   await bundleGuest(guest)
-  return [
-    await operatorRow(devnet),
-    ...(await processRows(devnet, guest)),
-    ...(await socketRows(devnet, guest)),
-  ]
+  return [...(await processRows(devnet, guest)), ...(await socketRows(devnet, guest))]
 }
 
-async function operatorRow({ operators }: Devnet): Promise<Row> {
+export async function operatorStartRows({ operators }: Devnet): Promise<Row[]> {
   const operator = operators[0]
   if (operator === undefined) throw new RangeError('a devnet has operators')
   const runs: { units: number; ms: number }[] = []
   while (runs.length < RUNS) {
     await operator.stop()
-    const unit = measureUnit()
+    const toUnits = startConverter()
     const started = performance.now()
     await operator.restart()
     await (await fetch(`${operator.url}/pubkey`)).text()
     const ms = performance.now() - started
-    runs.push({ units: (2 * cpuSecondsOf(operator)) / (unit + measureUnit()), ms })
+    runs.push({ units: toUnits(cpuSecondsOf(operator)), ms })
   }
-  return {
-    name: 'operator, start to first answer',
-    value: median(runs.map(({ units }) => units)),
-    unit: 'units',
-    note: `${Math.round(median(runs.map(({ ms }) => ms)))} ms by the clock`,
-  }
+  return [
+    {
+      name: 'operator, start to first answer',
+      value: median(runs.map(({ units }) => units)),
+      unit: 'units',
+      note: `${Math.round(median(runs.map(({ ms }) => ms)))} ms by the clock`,
+    },
+  ]
 }
 
 type Run = { argv: readonly string[]; stdin?: string; expect?: string }
@@ -115,11 +116,8 @@ async function compareWithNode(programs: Readonly<Record<string, Run>>): Promise
 
 async function medianUnits(program: Run): Promise<number> {
   const units: number[] = []
-  while (units.length < RUNS) {
-    const before = measureUnit()
-    const seconds = await secondsOf(program, 1)
-    units.push((2 * seconds) / (before + measureUnit()))
-  }
+  const toUnits = startConverter()
+  while (units.length < RUNS) units.push(toUnits(await secondsOf(program, 1)))
   return median(units)
 }
 
@@ -211,6 +209,11 @@ async function socketRows({ app, folder }: Devnet, guest: string): Promise<Row[]
       unit: 'ms',
       note: 'four operators on the same two cores',
     },
-    { name: 'helper, warm socket answer', value: median(warm), unit: 'ms', budget: 3 },
+    {
+      name: 'helper, warm socket answer',
+      value: median(warm),
+      unit: 'ms',
+      budget: BUDGETS.socketMs,
+    },
   ]
 }

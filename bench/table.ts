@@ -9,32 +9,31 @@ export type Run = {
   /** The parts that ended with an error, and so have no rows. */
   failed: string[]
   machine: string
-  /** Milliseconds of processor time. */
-  unitMs: number
-  /** Each with the part of the benchmark that measures it. */
-  rows: (Row & { part: string })[]
+  /** Each with the part of the benchmark that measures it, and that part's version of Node. */
+  rows: (Row & { part: string; node: string })[]
 }
 
 export function describeMachine(): string {
   const processors = cpus()
   const memory = Math.round(totalmem() / 2 ** 30)
-  return `${processors[0]?.model.trim() ?? 'unknown CPU'}, ${processors.length} cores, ${memory} GiB, Node ${process.version}, ${process.platform} ${process.arch}`
+  return `${processors[0]?.model.trim() ?? 'unknown CPU'}, ${processors.length} cores, ${memory} GiB, ${process.platform} ${process.arch}`
 }
 
 /** Markdown: every row, and below what keeps no budget and why. */
-export function formatRun({ machine, unitMs, rows }: Run): string {
+export function formatRun({ machine, rows }: Run): string {
   const cells = rows.map((row) => [
     row.part,
+    row.node,
     row.name,
-    `${formatNumber(row.value)} ${row.unit}`,
-    row.budget === undefined ? '' : `${row.budget} ${row.unit}`,
+    formatMeasured(row),
+    formatBudget(row),
     row.budget === undefined ? '' : isMissed(row) ? 'MISSED' : 'ok',
     row.note ?? '',
   ])
-  const head = ['part', 'what', 'measured', 'budget', '', 'note']
+  const head = ['part', 'Node', 'what', 'measured', 'budget', '', 'note']
   const missed = rows.filter(isMissed).map(explain)
   return [
-    `${machine}. One unit is ${formatNumber(unitMs)} ms of processor time.\n`,
+    `${machine}.\n`,
     joinCells(head, cells),
     missed.length > 0 ? `\nMissed:\n${missed.join('\n')}` : '\nEvery budget measured is kept.',
   ].join('\n')
@@ -53,13 +52,23 @@ export function compareRuns(before: Run, after: Run): string {
   return joinCells(['what', 'before', 'after', 'change'], cells)
 }
 
-export const isMissed = ({ value, budget }: Row): boolean =>
-  budget !== undefined && !(value <= budget)
+/** A value that could not be measured misses its budget too. */
+export function isMissed({ value, quartiles, budget }: Row): boolean {
+  if (budget === undefined) return false
+  const decisive = quartiles === undefined ? value : quartiles[0]
+  return !Number.isFinite(decisive) || decisive > budget.limit
+}
 
-function explain({ name, value, unit, budget = 0, why }: Row): string {
-  const percent = Math.round(100 * (value / budget - 1))
-  const figures = `${formatNumber(value)} ${unit}, ${percent} % over ${budget}`
-  return `- ${name}: ${figures}${why === undefined ? '' : `. ${why}`}`
+export function formatMeasured({ value, unit, quartiles }: Row): string {
+  const spread = quartiles === undefined ? '' : ` (${quartiles.map(formatNumber).join(' to ')})`
+  return `${formatNumber(value)} ${unit}${spread}`
+}
+
+export const formatBudget = ({ budget }: Row): string =>
+  budget === undefined ? '' : `${budget.limit}: ${budget.need}`
+
+function explain(row: Row): string {
+  return `- ${row.name}: ${formatMeasured(row)}. The budget is ${formatBudget(row)}. ${row.why ?? ''}`
 }
 
 export function joinCells(head: readonly string[], lines: readonly (readonly string[])[]): string {
@@ -68,6 +77,6 @@ export function joinCells(head: readonly string[], lines: readonly (readonly str
 }
 
 /** Three significant digits: the fourth is noise. */
-export function formatNumber(value: number): string {
+function formatNumber(value: number): string {
   return value >= 100 ? String(Math.round(value)) : String(Number(value.toPrecision(3)))
 }

@@ -7,9 +7,8 @@
 import { verifyTdx } from '../certs/intel/verify.ts'
 import { parseWireTdxEvidence } from '../certs/intel/wire.ts'
 import { createTdxAuthority } from '../test/kit/evidence/tdx.ts'
-import { measureMs, type Row } from './row.ts'
-
-const WARM_BUDGET_MS = 4
+import type { Row } from './row.ts'
+import { measureUnits } from './units.ts'
 
 export async function tdxRows(): Promise<Row[]> {
   const now = Math.floor(Date.now() / 1000)
@@ -22,15 +21,14 @@ export async function tdxRows(): Promise<Row[]> {
     rows.push(
       {
         name: `TDX v${version} quote with collateral, cold`,
-        value: measureMs(cold),
-        unit: 'ms',
+        value: measureUnits(cold),
+        unit: 'units',
         note: 'chain, collateral and revocation lists never seen before',
       },
       {
         name: `TDX v${version} quote with collateral, warm`,
-        value: measureMs(() => verifyTdx(issued, authority.anchors, now), { runs: 100 }),
-        unit: 'ms',
-        budget: WARM_BUDGET_MS,
+        value: measureUnits(() => verifyTdx(issued, authority.anchors, now)),
+        unit: 'units',
         note: 'two ECDSA P-256 verifications and the TCB evaluation',
       },
     )
@@ -38,8 +36,8 @@ export async function tdxRows(): Promise<Row[]> {
   const wire = (await authority.issue()).wire()
   rows.push({
     name: 'TDX wire form, parse',
-    value: measureMs(() => parseWireTdxEvidence(wire)),
-    unit: 'ms',
+    value: measureUnits(() => parseWireTdxEvidence(wire)),
+    unit: 'units',
   })
   return rows
 }

@@ -3,10 +3,11 @@ import { execFileSync } from 'node:child_process'
 import { join } from 'node:path'
 import { bundleTesting } from '../scripts/bundle.ts'
 import { locateCli } from '../scripts/checkout/programs.ts'
-import { measureUnit, type Row } from './row.ts'
+import { BUDGETS, type Budget } from './budgets.ts'
+import { cpuSecondsOfChildren } from './cpu.ts'
+import type { Row } from './row.ts'
+import { median } from './statistics.ts'
 
-/** `createSimulator()` of 0.4.0, with four operators and without bundles, measured in the same way. */
-const UNBUNDLED_UNITS = 14_500
 const RUNS = 3
 
 const TEST_HELPER = `const helper = await (await import('./test-helper.js')).startTestHelper({})
@@ -21,28 +22,21 @@ const ONE_OPERATOR = `const devnet = await (await import('./devnet.js')).startDe
 export async function testingRows(): Promise<Row[]> {
   const folder = join(await locateCli(), '../../../toolkit/sim')
   await bundleTesting(folder)
-  const row = (name: string, script: string, fraction: number): Row => {
+  const row = (name: string, script: string, budget: Budget): Row => {
     const runs = Array.from({ length: RUNS }, () => measureScript(folder, script))
-    const value = runs.sort((a, b) => a - b)[RUNS >> 1] ?? Number.NaN
-    const note = `all processes; median of ${RUNS}`
-    return { name, value, unit: 'units', budget: fraction * UNBUNDLED_UNITS, note }
+    const value = median(runs)
+    const note = `CPU time of all processes; median of ${RUNS}`
+    return { name, value, unit: 's', budget, note }
   }
   return [
-    row('first mnemonic of a test helper', TEST_HELPER, 0.1),
-    row('first mnemonic of a devnet with one operator', ONE_OPERATOR, 0.4),
+    row('first mnemonic of a test helper', TEST_HELPER, BUDGETS.testHelperSeconds),
+    row('first mnemonic of a devnet with one operator', ONE_OPERATOR, BUDGETS.simulatorSeconds),
   ]
 }
 
-/** @returns The CPU time of a script and of its child processes, in units. */
+/** @returns The CPU seconds of a script and of its child processes. */
 function measureScript(cwd: string, script: string): number {
-  const before = measureUnit()
-  const args = ['-ec', '"$0" --input-type=module -e "$1"; times', process.execPath, script]
-  const times = [
-    ...execFileSync('sh', args, { cwd, encoding: 'utf8' }).matchAll(/\b(\d+)m([\d.]+)s/g),
-  ]
-  const seconds = times.reduce(
-    (sum, [, minutes, rest]) => sum + 60 * Number(minutes) + Number(rest),
-    0,
-  )
-  return (2 * seconds) / (before + measureUnit())
+  const start = cpuSecondsOfChildren()
+  execFileSync(process.execPath, ['--input-type=module', '-e', script], { cwd })
+  return cpuSecondsOfChildren() - start
 }

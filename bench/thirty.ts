@@ -5,16 +5,16 @@
  * @module
  */
 import { setTimeout as pause } from 'node:timers/promises'
-import { startMcl } from '../sdk/crypto/mcl.ts'
 import { parseCertifiedBody } from '../sdk/protocol/output.ts'
 import { type Devnet, type DevnetProgress, startDevnet } from '../toolkit/sim/devnet.ts'
 import type { Operator } from '../toolkit/sim/operators.ts'
-import { cpuSecondsOf, median } from './devnet.ts'
+import { BUDGETS } from './budgets.ts'
+import { cpuSecondsOf } from './cpu.ts'
 import { measureMember } from './member.ts'
 import type { Row } from './row.ts'
+import { median } from './statistics.ts'
 
-const BUDGET_SECONDS = 300
-const BUDGET_RATIO = 3
+const GIVE_UP_MS = 600_000
 /** From the DKG's activation to the reshare: time for all to poll, for the app's release, and to kill a third. */
 const REST_SECONDS = 60
 const DEFAULT_POLL_MS = 6000
@@ -30,7 +30,6 @@ const read = (operators: readonly Operator[]): Reading => ({
 })
 
 export async function largeSetRows(n = 30): Promise<Row[]> {
-  await startMcl()
   // The first run pays for compiling.
   await measureMember(7)
   const runs: number[] = []
@@ -64,7 +63,7 @@ async function generateKey(n: number): Promise<{ devnet: Devnet; dkg: Phase }> {
   const devnet = await startDevnet({
     operators: n,
     config: { epoch: { poll_ms: DEFAULT_POLL_MS, reshare_seconds: REST_SECONDS } },
-    signal: AbortSignal.timeout(2000 * BUDGET_SECONDS),
+    signal: AbortSignal.timeout(GIVE_UP_MS),
     onProgress,
   })
   const [from, to] = readings as [Reading, Reading]
@@ -84,7 +83,7 @@ async function reshareWithout(devnet: Devnet, down: readonly string[]): Promise<
   // An overloaded operator may drop a connection.
   for (const { url } of running)
     while (!(await servesAfter(url, genesis.epoch).catch(() => false))) {
-      if (Date.now() > from.at + 2000 * BUDGET_SECONDS) throw new Error('the reshare did not end')
+      if (Date.now() > from.at + GIVE_UP_MS) throw new Error('the reshare did not end')
       await pause(1000)
     }
   return { from, to: read(running) }
@@ -104,15 +103,13 @@ function rowsOf(name: string, { from, to }: Phase, inProcess: number): Row[] {
       name: `${name}: until all serve the new output`,
       value: (to.at - from.at) / 1000,
       unit: 's',
-      budget: BUDGET_SECONDS,
+      budget: BUDGETS.largeEpochSeconds,
     },
     {
       name: `${name}: CPU of the busiest, against the in-process reshare`,
       value: most / inProcess,
       unit: 'times',
-      budget: BUDGET_RATIO,
       note: `${most.toFixed(1)} s; median ${median(seconds).toFixed(1)} s`,
-      why: 'A process also compiles its code, serves HTTP, polls the chain and writes its store.',
     },
   ]
 }

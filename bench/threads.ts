@@ -5,7 +5,6 @@
  * busiest thread: with a core for each, no operator answers faster than that one.
  * @module
  */
-import { readdirSync } from 'node:fs'
 import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -15,9 +14,12 @@ import { type Devnet, startDevnet } from '../toolkit/sim/devnet.ts'
 import { findFreePorts, type Operator } from '../toolkit/sim/operators.ts'
 import { startProgram } from '../toolkit/sim/program.ts'
 import { podBodies, postAll } from './answers.ts'
-import { median, ONE, readTimes } from './devnet.ts'
-import { measureUnit, type Row } from './row.ts'
+import { threadSecondsOf } from './cpu.ts'
+import { ONE } from './devnet.ts'
+import type { Row } from './row.ts'
 import { recordRequest } from './secrets.ts'
+import { median } from './statistics.ts'
+import { measureUnit } from './units.ts'
 
 /**
  * Every thread and process compiles for itself. With the same pods: making them takes longer than
@@ -121,7 +123,7 @@ async function measure(devnet: Devnet, processes: readonly Process[]): Promise<C
       Promise.all(processes.map(({ url }, index) => postAll(`${url}/secrets`, bodies[index] ?? [])))
   }
   const spend = async (work: () => Promise<unknown>) => {
-    const seconds = () => new Map(processes.flatMap(({ pid }) => threadSeconds(pid)))
+    const seconds = () => new Map(processes.flatMap(({ pid }) => threadSecondsOf(pid)))
     const [before, startedMs] = [seconds(), performance.now()]
     await work()
     const ms = performance.now() - startedMs
@@ -151,10 +153,4 @@ async function measure(devnet: Devnet, processes: readonly Process[]): Promise<C
     listening: median(rounds.map(({ listening }) => listening)),
     busiest: median(rounds.map(({ busiest }) => busiest)),
   }
-}
-
-/** Processor time of each thread, by its id; that of the first one is the process's. */
-function threadSeconds(pid: number): [number, number][] {
-  const tasks = `${pid}/task`
-  return readdirSync(`/proc/${tasks}`).map((id) => [Number(id), readTimes(`${tasks}/${id}`)[0]])
 }

@@ -30,6 +30,7 @@ import {
 } from '../test/boot/live-guest.ts'
 import { untilGrown } from '../test/boot/volume-unit.ts'
 import { readProgram } from '../toolkit/image/input.ts'
+import { BUDGETS } from './budgets.ts'
 import type { Row } from './row.ts'
 
 const MIB = 2 ** 20
@@ -105,8 +106,18 @@ mount -t ext4 /dev/mapper/luks /mnt`)
     const { console: log } = await guest.output()
     const seconds = (event: string): number => secondsOf(event, log).at(-1) ?? Number.NaN
     rows.push(
-      { name: `volume, format ${size}`, value: seconds('formatted'), unit: 's', budget: 30 },
-      { name: `volume, open ${size}`, value: seconds('mounted'), unit: 's', budget: 2 },
+      {
+        name: `volume, format ${size}`,
+        value: seconds('formatted'),
+        unit: 's',
+        budget: BUDGETS.volumeReadySeconds,
+      },
+      {
+        name: `volume, open ${size}`,
+        value: seconds('mounted'),
+        unit: 's',
+        budget: BUDGETS.volumeOpenSeconds,
+      },
     )
     if (bytes === DISK_BYTES) {
       rows.push(...compare(await measureSpeeds(guest, disk, DATA_FOLDER), luks, plain))
@@ -143,7 +154,7 @@ async function measureGrowth(guest: LiveGuest, path: string): Promise<Row[]> {
       name: `${name}, until containers start`,
       value: secondsOf('mounted', log).at(-1) ?? Number.NaN,
       unit: 's',
-      budget: 30,
+      budget: BUDGETS.volumeReadySeconds,
     },
     { name: `${name}, bytes written to the disk`, value: written, unit: 'MiB' },
   ]
@@ -180,14 +191,14 @@ sleep 0.5`)
         name: `volume on a disk server, guest CPU for ${name}`,
         value: network[key] / local[key],
         unit: 'times a local disk',
-        budget: key === 'commits' ? 3 : 1.3,
+        budget: key === 'commits' ? BUDGETS.servedCommitTimesLocal : BUDGETS.servedStreamTimesLocal,
         note: `${network[key].toFixed(2)} s against ${local[key].toFixed(2)} s`,
       })),
       {
         name: 'volume on a disk server, stall at its restart',
         value: stall,
         unit: 's',
-        budget: 30,
+        budget: BUDGETS.servedStallSeconds,
       },
     ]
   } finally {
@@ -251,8 +262,7 @@ function compare(volume: Speeds, luks: Speeds, plain: Speeds): Row[] {
         name: `volume, time for ${name}`,
         value: luks[key] / volume[key],
         unit: 'times LUKS2',
-        // At least 0.9 times its throughput.
-        budget: 1.11,
+        budget: BUDGETS.volumeTimesLuks,
       },
     ]),
     {

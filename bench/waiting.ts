@@ -13,6 +13,7 @@ import { constants, setPriority } from 'node:os'
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Devnet } from '../toolkit/sim/devnet.ts'
 import type { Operator } from '../toolkit/sim/operators.ts'
+import { BUDGETS } from './budgets.ts'
 import { measureSet, readReshares } from './epochs.ts'
 import type { Row } from './row.ts'
 import { postSecrets, recordRequest } from './secrets.ts'
@@ -31,26 +32,29 @@ const LOOK_MS = 5_000
 const MARGIN_MS = 1_000
 
 export function waitingRows(): Promise<Row[]> {
-  return measureSet({ operators: OPERATORS, pace: PACE, budget: 10 }, async (devnet) => {
-    const [measured, ...others] = devnet.operators
-    if (measured === undefined) throw new RangeError('a devnet has operators')
-    others.forEach(giveWay)
-    const body = await recordRequest(devnet)
-    const stream = startStream(() => postSecrets(measured, body))
-    try {
-      await pause(WARM_UP_MS)
-      const began = Date.now()
-      for (;;) {
-        await pause(LOOK_MS)
-        const sorted = await sortAnswers(devnet, stream.answers(), began)
-        if (Object.values(sorted).every((times) => times.length >= LEAST_ANSWERS))
-          return rowsOf(sorted)
-        if (Date.now() > began + MAX_MS) throw new Error('this machine has too much else to do')
+  return measureSet(
+    { operators: OPERATORS, pace: PACE, budget: BUDGETS.busyReshareSeconds },
+    async (devnet) => {
+      const [measured, ...others] = devnet.operators
+      if (measured === undefined) throw new RangeError('a devnet has operators')
+      others.forEach(giveWay)
+      const body = await recordRequest(devnet)
+      const stream = startStream(() => postSecrets(measured, body))
+      try {
+        await pause(WARM_UP_MS)
+        const began = Date.now()
+        for (;;) {
+          await pause(LOOK_MS)
+          const sorted = await sortAnswers(devnet, stream.answers(), began)
+          if (Object.values(sorted).every((times) => times.length >= LEAST_ANSWERS))
+            return rowsOf(sorted)
+          if (Date.now() > began + MAX_MS) throw new Error('this machine has too much else to do')
+        }
+      } finally {
+        await stream.stop()
       }
-    } finally {
-      await stream.stop()
-    }
-  })
+    },
+  )
 }
 
 function rowsOf({ quiet, busy }: Sorted): Row[] {
