@@ -126,11 +126,14 @@ const SERVERS: Record<string, Start> = {
       onTestFinished(() => file.close())
       return file
     })
-    const onFailure = (error: unknown) => expect.unreachable(String(error))
+    const failures: unknown[] = []
+    const onFailure = (error: unknown) => void failures.push(error)
     const options = { name: 'disk.default', store, now: () => 0, onHello() {}, onFailure }
     const server = createTcpServer((await createDiskServer(options)).accept)
     await once(server.listen(0, '127.0.0.1'), 'listening')
     onTestFinished(() => void server.close())
+    // Runs first: closing the files then fails an admission that is still in progress.
+    onTestFinished(() => expect(failures).toEqual([]))
     const { port } = server.address() as AddressInfo
     return { address: { port }, request: Buffer.alloc(HELLO_BYTES), response: /./ }
   },
