@@ -3,6 +3,7 @@ import { generateIdentity, identityToRecipient } from 'age-encryption'
 import { parse as parseToml } from 'smol-toml'
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest'
 import { EigenxError } from '../../../sdk/errors.ts'
+import { NEWEST_STRICT } from '../../../toolkit/chain/confirmations.ts'
 import { run } from '../../../toolkit/cli/program.ts'
 import * as open from '../../../toolkit/network/open.ts'
 import { addVariables } from '../../../toolkit/release/env/variable-list.ts'
@@ -195,7 +196,7 @@ until = "2020-01-31"
   expect((await project.run('init app --logs-to age1wrong')).said).toContain('--logs-to: expected')
   await follow(project, `init app --logs-to ${recipient}`)
   expect(parseToml(String(project.files['app/eigenx.release.toml']))).toMatchObject({
-    strict: '0.11',
+    strict: NEWEST_STRICT,
     pins: { measurements: [MEASUREMENT, current] },
     prepare: { runtime_class: 'kata-b', logs_to: [recipient], vcpus: [1, 3] },
   })
@@ -313,7 +314,7 @@ it.each([
     await follow(project, `init app --name strict-${strict}`)
     const settings = 'app/eigenx.release.toml'
     project.files[settings] = String(project.files[settings]).replace(
-      'strict = "0.11"',
+      `strict = "${NEWEST_STRICT}"`,
       `strict = ${strict}`,
     )
     await publish(project, 'app', 1)
