@@ -19,7 +19,7 @@ import { type PodNetwork, startPodNetwork } from '../test/kit/pod-network.ts'
 import { startProgram } from '../toolkit/sim/program.ts'
 import { BUDGETS } from './budgets.ts'
 import { type DistantTls, startDistantTls } from './distant-tls.ts'
-import { GUEST_NODE } from './helper-memory.ts'
+import { GUEST_NODE_COMMAND } from './helper-memory.ts'
 import type { Row } from './row.ts'
 import { fixedKey } from './start.ts'
 import { measurePairs, median } from './statistics.ts'
@@ -127,7 +127,7 @@ async function boot(
   await writeFile(initdata, initdataToml(toml))
   const startedMs = performance.now()
   const args = [
-    ...GUEST_NODE,
+    ...GUEST_NODE_COMMAND,
     ...flags,
     bundle,
     'serve',

@@ -28,7 +28,7 @@ const REST_MS = 40_000
 const LARGE_SET = 30
 
 /** The arguments of `env` that start Node as a guest does. */
-export const GUEST_NODE = [
+export const GUEST_NODE_COMMAND = [
   ...MALLOC_SETTINGS,
   process.execPath,
   ...nodeFlags(process.versions.node),
@@ -45,7 +45,7 @@ export async function helperMemoryRows({ app, folder, machine }: Devnet): Promis
   const initdata = join(folder, 'initdata')
   await writeFile(initdata, encodeInitdata(app.initdata.toml))
 
-  const command = [...GUEST_NODE, bundle]
+  const command = [...GUEST_NODE_COMMAND, bundle]
   const small = await restingMemory(command, initdata)
   return [
     { name: 'helper memory, peak', value: small.peak, unit: 'MiB', budget: BUDGETS.helperPeakMib },

@@ -21,7 +21,7 @@ import { BUDGETS } from './budgets.ts'
 import { cpuSecondsOf, cpuSecondsOfChildren } from './cpu.ts'
 import { ONE } from './devnet.ts'
 import { measure as measureEpochs } from './epoch.ts'
-import { afterBoot, GUEST_NODE } from './helper-memory.ts'
+import { afterBoot, GUEST_NODE_COMMAND } from './helper-memory.ts'
 import type { Row } from './row.ts'
 import { recordRequest } from './secrets.ts'
 import { fixedKey } from './start.ts'
@@ -84,7 +84,7 @@ export async function previousBootRows({ app, folder, machine }: Devnet): Promis
   const initdata = join(folder, 'initdata')
   await writeFile(initdata, encodeInitdata(app.initdata.toml))
 
-  const node = [...GUEST_NODE, '--import', fixedKey()]
+  const node = [...GUEST_NODE_COMMAND, '--import', fixedKey()]
   const boots =
     (bundle: string): Sample =>
     () =>
