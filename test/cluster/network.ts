@@ -36,8 +36,9 @@ export function enterNetwork(namespace: string): Network {
       const id = nextId++
       const settle = (error: string | undefined, handle?: unknown) => {
         pending.delete(id)
-        if (error === undefined) resolve(handle as Handle)
-        else reject(new Error(`cannot ${action} at ${host}:${port}: ${error}`))
+        // A socket that closes while its message waits to be sent arrives without an error or a handle.
+        if (handle !== undefined) resolve(handle as Handle)
+        else reject(new Error(`cannot ${action} at ${host}:${port}: ${error ?? 'closed at once'}`))
       }
       pending.set(id, settle)
       child.send({ id, action, host, port }, (error) => error && settle(error.message))
