@@ -451,6 +451,8 @@ it.each(FAULTS)(
       const seen = [await statusOf(node), await metricsOf(node)] as const
       expect(seen[0]).toMatch(fault.named)
       expect(seen[1]).toMatch(fault.metric)
+      // One scrape stands for an hour, so a provider's single slow response would count as an outage.
+      if (fault.alerts !== undefined) await expectAlerts(seen[1], fault.alerts)
       return seen
     }, WITHIN_A_MINUTE)
     // Each command probes live operators, which may be between two epochs. On a busy machine, one run
@@ -465,7 +467,6 @@ it.each(FAULTS)(
       { timeout: 180_000 },
     )
     const shown = await consoleOf(node, fault.console ?? fault.named)
-    if (fault.alerts !== undefined) await expectAlerts(metrics, fault.alerts)
     expect([status, metrics, doctor.text, shown, ...set.logLines].join()).not.toContain(RPC_SECRET)
     if (fault.tolerance === undefined) return
     expect(status.split('\n')[0]).toMatch(fault.named)
