@@ -141,6 +141,7 @@ export async function evaluateApp(
   // The releases that had, have or will get a key of these generations.
   const holders = allHoldersOf(appOnChain, generations)
 
+  // What the images' build provenance covers, and what the user must review besides.
   const options = { repositories: [], accepted: [], readImageConfig, ...input }
   const coverage = await checkCoverage(appOnChain, holders, options)
 
