@@ -10,7 +10,12 @@ import { explainFailure, explainRefusal, protocolRefusal } from '../../helper/qu
 import type { KeyTable, OperatorEndpoint } from '../../helper/quorum/types.ts'
 import { type Hex, parseHex, tryJson, utf8ToBytes } from '../../sdk/bytes.ts'
 import type { Address } from '../../sdk/chain/types.ts'
-import { POINT_BYTES, PROOF_BYTES, verifyDelegated } from '../../sdk/crypto/delegation.ts'
+import {
+  type DelegatedPartial,
+  POINT_BYTES,
+  PROOF_BYTES,
+  verifyDelegated,
+} from '../../sdk/crypto/delegation.ts'
 import {
   type ErrorCode,
   isEigenxError,
@@ -49,15 +54,18 @@ export type PartialsDeps = {
   chainId: number
   contract: Address
   sessions: Sessions
-  /** Called for each invalid response. */
+  /** Called if a response that a read still needs is invalid, or names another key version. */
   onFaultyOperator: (refusal: OperatorRefusal) => void
 }
 
 /** `isDone`: the responses of other operators have already completed the request. */
 type Batch = readonly { request: SignedDelegation; isDone: boolean }[]
 
+/** The key version of a sealed result is only the operator's claim. */
+export type VersionedPartial = DelegatedPartial & { version: number }
+
 /** An operator's partial result for one request, or its refusal. */
-type Outcome = Uint8Array | OperatorRefusal
+type Outcome = VersionedPartial | OperatorRefusal
 
 /** `body` is the request's, to which the operator binds its encrypted results. */
 type Exchanged = { session: Session | undefined; body: Uint8Array; response: HttpResponse }
@@ -68,6 +76,13 @@ type Item = { request: SignedDelegation } & DelegateResponse['answers'][number]
 /** A sealed request's results are encrypted to its reader. The manager decrypts all others. */
 export const isSealed = ({ targetPubKey }: SignedDelegation): boolean =>
   targetPubKey.startsWith(SEALED_PREFIX)
+
+/** Around a reshare, an honest operator can be at another key version than the manager. */
+export const otherVersionRefusal = (operator: Address): OperatorRefusal => ({
+  operator,
+  code: 'KEY_NOT_READY',
+  message: 'names another key version, which is expected only just after a reshare',
+})
 
 /** Returns one operator's partial result, or its refusal, for each request of the batch. Never rejects. */
 export async function requestPartials(
@@ -150,17 +165,19 @@ function verifyResponse(
 
   const publicShare = publicShareOf(table.publicShares, operator)
   const isProven = points.length === 0 || verifyDelegated(publicShare, points, decrypted)
-  // Around a reshare, an honest operator can be at another key version than the manager.
-  if (!isProven && parsed.version !== table.version)
-    return refuseAll(batch, {
-      operator,
-      code: 'KEY_NOT_READY',
-      message: 'used another key version',
-    })
+  if (parsed.version !== table.version) {
+    const refusal = otherVersionRefusal(operator)
+    deps.onFaultyOperator(refusal)
+    if (!isProven) return refuseAll(batch, refusal)
+  }
   if (!isProven)
     return refuseAsFaulty('sent a partial decryption that does not match its public share')
 
-  return assignOutcomes(deps, operator, items, decrypted.partials)
+  // A proof shows the key version. A batch of sealed results has none.
+  const version = points.length > 0 ? table.version : parsed.version
+  return assignOutcomes(deps, operator, items, decrypted.partials).map((outcome) =>
+    outcome instanceof Uint8Array ? { operator, version, partial: outcome } : outcome,
+  )
 }
 
 /** @param partials - Verified, in the order of the items that are neither refused nor sealed. */
@@ -169,7 +186,7 @@ function assignOutcomes(
   operator: Address,
   items: readonly Item[],
   partials: readonly Uint8Array[],
-): Outcome[] {
+): (Uint8Array | OperatorRefusal)[] {
   const unassigned = [...partials]
   const noSession = { operator, code: 'METHOD_DISABLED', message: 'does not know this manager' }
 

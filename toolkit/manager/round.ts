@@ -12,7 +12,14 @@ import type { Address } from '../../sdk/chain/types.ts'
 import { combineDelegated, type DelegatedPartial } from '../../sdk/crypto/delegation.ts'
 import { EigenxError, type OperatorRefusal } from '../../sdk/errors.ts'
 import type { SignedDelegation } from '../../sdk/wire/delegation.ts'
-import { isSealed, OPERATOR_TIMEOUT_MS, type PartialsDeps, requestPartials } from './partials.ts'
+import {
+  isSealed,
+  OPERATOR_TIMEOUT_MS,
+  otherVersionRefusal,
+  type PartialsDeps,
+  requestPartials,
+  type VersionedPartial,
+} from './partials.ts'
 import { createReadQueue } from './queue.ts'
 import type { TenantView } from './view.ts'
 
@@ -32,6 +39,8 @@ export type Delegator = {
 
 type PendingRequest = {
   request: SignedDelegation
+  received: VersionedPartial[]
+  /** The group of `received` that is used. Results of two key versions do not combine. */
   parts: DelegatedPartial[]
   refusals: OperatorRefusal[]
   resolve: (secret: Secret) => void
@@ -53,7 +62,7 @@ export function createDelegator(deps: DelegatorDeps): Delegator {
 
   const delegate = (request: SignedDelegation): Promise<Secret> =>
     new Promise((resolve, reject) => {
-      enqueue({ request, parts: [], refusals: [], resolve, reject, isDone: false })
+      enqueue({ request, received: [], parts: [], refusals: [], resolve, reject, isDone: false })
     })
   return Object.assign(delegate, { requireRoom })
 }
@@ -93,15 +102,15 @@ async function runRound(
 
   await Promise.all(
     operators.map(async (operator) => {
-      const parts = await requestPartials(deps, operator, batch, table)
+      const outcomes = await requestPartials(deps, operator, batch, table)
       outstanding.delete(operator.address)
       if (!isLate) slow.delete(operator.address)
 
       for (const [i, pending] of batch.entries()) {
-        const part = parts[i]
-        if (part instanceof Uint8Array)
-          pending.parts.push({ operator: operator.address, partial: part })
-        else if (part !== undefined) pending.refusals.push(part)
+        const outcome = outcomes[i]
+        if (outcome === undefined) continue
+        if ('partial' in outcome) addPart(pending, outcome, table)
+        else pending.refusals.push(outcome)
       }
 
       settleComplete()
@@ -112,23 +121,40 @@ async function runRound(
   for (const pending of batch) settle(pending, threshold)
 }
 
+/** Prefers the requested key version: a group of another version may consist of former members. */
+function addPart(
+  pending: PendingRequest,
+  part: VersionedPartial,
+  table: TenantView['table'],
+): void {
+  pending.received.push(part)
+  const ofRequestedVersion = pending.received.filter(({ version }) => version === table.version)
+  const ofSameVersion = pending.received.filter(({ version }) => version === part.version)
+
+  if (ofRequestedVersion.length >= table.threshold) pending.parts = ofRequestedVersion
+  else if (ofSameVersion.length > pending.parts.length) pending.parts = ofSameVersion
+}
+
 function settle(pending: PendingRequest, threshold: number): void {
-  const { request, parts, refusals, resolve, reject, isDone } = pending
+  const { request, parts, resolve, reject, isDone } = pending
   if (isDone) return
   pending.isDone = true
-  if (parts.length < threshold) reject(missedQuorum(threshold, parts.length, refusals))
+  if (parts.length < threshold) reject(missedQuorum(pending, threshold))
   else if (isSealed(request)) resolve({ sealed: concatBytes(...parts.map((part) => part.partial)) })
   else resolve({ x: combineDelegated(parts.slice(0, threshold)).subarray(1) })
 }
 
-function missedQuorum(
-  needed: number,
-  got: number,
-  refusals: readonly OperatorRefusal[],
-): EigenxError {
+function missedQuorum(pending: PendingRequest, needed: number): EigenxError {
+  const got = pending.parts.length
+  const leftOut = pending.received.filter((part) => !pending.parts.includes(part))
+  const refusals = [
+    ...pending.refusals,
+    ...leftOut.map(({ operator }) => otherVersionRefusal(operator)),
+  ]
+
   return new EigenxError(
     'QUORUM_NOT_REACHED',
     `${got} of ${needed} needed operators gave a partial decryption; ${summariseRefusals(refusals)}`,
-    { needed, got, refusals: [...refusals] },
+    { needed, got, refusals },
   )
 }

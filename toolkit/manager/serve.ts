@@ -21,7 +21,7 @@ import { createClient } from '../../sdk/client/client.ts'
 import { parseProblem, unexpected } from '../../sdk/client/problem.ts'
 import type { Transport } from '../../sdk/client/types.ts'
 import { startSecp256k1 } from '../../sdk/crypto/secp256k1-mcl.ts'
-import { configInvalid } from '../../sdk/errors.ts'
+import { configInvalid, EigenxError } from '../../sdk/errors.ts'
 import type { HttpExchange } from '../../sdk/http/node-http.ts'
 import type { Domain } from '../../sdk/protocol/types.ts'
 import { toViemAccount } from '../../sdk/viem.ts'
@@ -66,8 +66,12 @@ export type RunningManager = {
 export async function startManager(options: ManagerOptions): Promise<RunningManager> {
   const { tenants, helper, viewer = createTenantViewer, log } = options
   const logFailure = createFailureLog(log, () => performance.now())
-  const onFaultyOperator: DelegatorDeps['onFaultyOperator'] = ({ operator, message }) =>
-    log(`operator ${operator} ${message}`)
+  const onFaultyOperator: DelegatorDeps['onFaultyOperator'] = ({ operator, code, message }) => {
+    // An honest operator that lags would otherwise cause a line for every batch.
+    if (code === 'KEY_NOT_READY')
+      logFailure(`operator ${operator}`, new EigenxError(code, message, {}))
+    else log(`operator ${operator} ${message}`)
+  }
   await startSecp256k1()
 
   const server = asHttpServer(createServer())

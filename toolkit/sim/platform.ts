@@ -8,7 +8,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { generatePrivateKey, privateKeyToAccount } from 'viem/accounts'
 import { createQuorumViewer } from '../../helper/quorum/read-chain.ts'
 import { keyQuery } from '../../kms/peer/transport.ts'
-import { type Hex, parseHex, toHex, utf8ToBytes } from '../../sdk/bytes.ts'
+import { type Hex, parseHex, toHex, tryJson, utf8ToBytes } from '../../sdk/bytes.ts'
 import { createHelperTransport } from '../../sdk/client/transport.ts'
 import { delegate, POINT_BYTES } from '../../sdk/crypto/delegation.ts'
 import { createDelegationKey, decryptDelegated, encryptForKey } from '../../sdk/delegation.ts'
@@ -109,7 +109,10 @@ function createForgingClient() {
   }
   const httpClient: HttpExchange = async (request) => {
     const response = await requestBytes(request)
-    return request.url === forgery?.url ? { ...response, body: forgery.body } : response
+    if (request.url !== forgery?.url) return response
+
+    const forged = { ...Object(tryJson(response.body)), answers: forgery.answers }
+    return { ...response, body: utf8ToBytes(JSON.stringify(forged)) }
   }
   return { httpClient, setForgery }
 }
@@ -170,6 +173,6 @@ function forgeResponse(
   const target = parseHex(targetPubKey.slice(SEALED_PREFIX.length)) ?? new Uint8Array()
   const part = sealedPartial.encode({ operator, ephemeral, partial, proof })
   const sealed = toHex(encryptOaep(parseRsaPublicKeyDer(target), part))
-  const response: DelegateResponse = { operator, version: 1, answers: [{ sealed }] }
-  return { url: `${url}${DELEGATE_PATH}`, body: utf8ToBytes(JSON.stringify(response)) }
+  const answers: DelegateResponse['answers'] = [{ sealed }]
+  return { url: `${url}${DELEGATE_PATH}`, answers }
 }

@@ -79,12 +79,12 @@ async function startManager(states: string) {
     view,
     onFaultyOperator,
   })
-  const readBoth = async () => {
-    const results = [PLAIN, SEALED].map((read) => delegator(read).then(open, ({ code }) => code))
-    await vi.advanceTimersByTimeAsync(10)
+  const readBatch = async (...reads: (typeof PLAIN)[]) => {
+    const results = reads.map((read) => delegator(read).then(open, ({ code }) => code))
+    await vi.advanceTimersByTimeAsync(100)
     return Promise.all(results)
   }
-  return { readBoth, onFaultyOperator }
+  return { readBatch, onFaultyOperator }
 }
 
 /** Combines all sealed results, so one result of another version gives a wrong value. */
@@ -103,10 +103,59 @@ test.each([
   ['behind behind behind behind', 0, nox.sharedSecretX],
   ['behind current current current', 10_000, nox.sharedSecretX],
   ['down behind current current', 10_000, 'QUORUM_NOT_REACHED'],
+  ['behind behind current current', 10_000, 'QUORUM_NOT_REACHED'],
 ])('operators that are %s, %i ms after the poll', async (states, afterMs, result) => {
-  const { readBoth, onFaultyOperator } = await startManager(states)
+  const { readBatch } = await startManager(states)
   await vi.advanceTimersByTimeAsync(afterMs)
 
-  expect(await readBoth()).toEqual([result, result])
-  expect(onFaultyOperator).not.toHaveBeenCalled()
+  expect(await readBatch(PLAIN, SEALED)).toEqual([result, result])
+  expect(await readBatch(SEALED)).toEqual([result])
 })
+
+test('a threshold of operators that are behind still serves a sealed read', async () => {
+  const { readBatch } = await startManager('current behind behind behind')
+  await vi.advanceTimersByTimeAsync(10_000)
+
+  expect(await readBatch(SEALED)).toEqual([nox.sharedSecretX])
+})
+
+test.each([
+  [9_000, []],
+  [10_000, [{ operator: world.operators[0], code: 'KEY_NOT_READY' }]],
+])('an operator that is behind %i ms after the poll is logged as %j', async (afterMs, logged) => {
+  const { readBatch, onFaultyOperator } = await startManager('behind current current current')
+  await vi.advanceTimersByTimeAsync(afterMs)
+
+  await readBatch(PLAIN, SEALED)
+  await readBatch(SEALED)
+  expect(onFaultyOperator.mock.calls.flat()).toMatchObject([...logged, ...logged])
+})
+
+test.each(['old old old new new new', 'new new new old old old old'])(
+  'former members do not displace a threshold of current results: %s',
+  async (order) => {
+    const named = order.split(' ').map((age) => (age === 'new' ? 2 : 1))
+    const operators = named.map((_, i) => ({
+      address: toHex(Buffer.alloc(20, i)),
+      url: `http://127.0.0.1:${9000 + i}`,
+    }))
+    const delegator = createDelegator({
+      chainId,
+      contract: CONTRACT,
+      sessions: { ...world.sessions, of: async () => undefined },
+      view: async () => ({
+        operators,
+        table: { ...world.table, version: 2, threshold: 3 },
+      }),
+      exchange: async ({ url }) => {
+        const version = named[Number(new URL(url).port) - 9000]
+        const answers = [{ sealed: toHex(Buffer.alloc(256, version)) }]
+        const body = Buffer.from(JSON.stringify({ operator: '0x', version, answers }))
+        return { status: 200, headers: {}, body }
+      },
+      onFaultyOperator: vi.fn(),
+    })
+
+    expect(await delegator(SEALED)).toEqual({ sealed: new Uint8Array(3 * 256).fill(2) })
+  },
+)

@@ -20,7 +20,7 @@ import { CONTRACT, createNoxWorld, VERSION } from '../../helper/delegation/kit.t
 import { attestSession, helperOf, type PodInput } from '../../helper/delegation/pod.ts'
 import { makeCluster } from '../../helper/kit.ts'
 import { authorityOf } from '../../kit/snp-authority.ts'
-import { APP, DOMAIN, FRESH_BLOCK, makeBody } from '../../kms/kit.ts'
+import { APP, DOMAIN, FRESH_BLOCK, makeBody, makeRsa } from '../../kms/kit.ts'
 import { makeWorld, PROBLEM, post } from '../../kms/world.ts'
 import nox from '../../vectors/nox/delegate.json' with { type: 'json' }
 import recorded from '../../vectors/nox/recorded.json' with { type: 'json' }
@@ -163,4 +163,27 @@ test('the manager’s session evidence is refused as a key request', async () =>
   moved.rsa_pubkey_tmp = toBase64(concatBytes(pem, extraData))
   const shifted = await post(world, '/secrets', moved, PROBLEM)
   expect(await shifted.json()).toMatchObject({ code: 'REQUEST_INVALID' })
+})
+
+test('an operator that names another key version is logged once, not for each read', async () => {
+  const { exchange, table, threshold, publicKey, operators } = await createNoxWorld()
+  const log = vi.fn()
+  const viewer = () => async () => ({
+    operators: operators.map((address, i) => ({ address, url: `http://127.0.0.1:${9000 + i}` })),
+    threshold,
+    tables: [{ ...table, version: VERSION + 1, threshold: operators.length }],
+    masterPublicKey: publicKey,
+    attestationTime: VERSION + 1,
+    freshness: undefined,
+  })
+  const { port } = await startIn({}, { exchange, viewer, log })
+  const keys = { ephemeralPubKey: nox.ephemeralPubKey, targetPubKey: toHex(makeRsa().spkiDer) }
+  const read = await signRead(gateway, nox.chainId, keys)
+
+  for (let count = 0; count < 2; count++)
+    await postRead(`http://127.0.0.1:${port}`, nox.chainId, read)
+
+  expect(log.mock.calls.flat().sort()).toEqual(
+    operators.map((address) => expect.stringMatching(`${address}.*another key version`)),
+  )
 })
