@@ -58,7 +58,7 @@ function operatorsWith(delayOf: (operator: number) => number): HttpExchange {
         ? { sealed: `0x${'22'.repeat(256)}` }
         : { error: 'DELEGATION_REFUSED' },
     )
-    return json(200, { operator: operators[index]?.address, version: 1, answers })
+    return json(200, { operator: operators[index]?.address, version: world.table.version, answers })
   }
 }
 
