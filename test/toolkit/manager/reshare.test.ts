@@ -43,7 +43,7 @@ const versions = [VERSION, RESHARED].map((version) => {
  * Returns just after the poll at which the manager sees the reshare.
  * @param states - Of the four operators, such as `down behind current current`.
  */
-async function startManager(states: string) {
+async function startManager(states: string, exchange = world.exchange) {
   for (const [i, state] of states.split(' ').entries()) {
     const shares = new Map(versions.map(({ hash, shares }) => [hash, shares[i]]))
     const ring = { outputs: versions, shares, retainedSince: 0 } as unknown as KeyRing
@@ -74,6 +74,7 @@ async function startManager(states: string) {
   const onFaultyOperator = vi.fn()
   const delegator = createDelegator({
     ...world,
+    exchange,
     chainId,
     contract: CONTRACT,
     view,
@@ -84,7 +85,7 @@ async function startManager(states: string) {
     await vi.advanceTimersByTimeAsync(100)
     return Promise.all(results)
   }
-  return { readBatch, onFaultyOperator }
+  return { delegator, readBatch, onFaultyOperator }
 }
 
 /** Combines all sealed results, so one result of another version gives a wrong value. */
@@ -105,11 +106,38 @@ test.each([
   ['down behind current current', 10_000, 'QUORUM_NOT_REACHED'],
   ['behind behind current current', 10_000, 'QUORUM_NOT_REACHED'],
 ])('operators that are %s, %i ms after the poll', async (states, afterMs, result) => {
-  const { readBatch } = await startManager(states)
+  const { readBatch, onFaultyOperator } = await startManager(states)
   await vi.advanceTimersByTimeAsync(afterMs)
 
   expect(await readBatch(PLAIN, SEALED)).toEqual([result, result])
   expect(await readBatch(SEALED)).toEqual([result])
+
+  const behind = world.operators.filter(
+    (_, i) => afterMs >= 10_000 && states.split(' ')[i] === 'behind',
+  )
+  const logged = onFaultyOperator.mock.calls.map(([{ operator, code }]) => `${operator} ${code}`)
+  expect(new Set(logged)).toEqual(new Set(behind.map((operator) => `${operator} KEY_NOT_READY`)))
+})
+
+test('a sealed read that fails between two key versions names the cause', async () => {
+  const { delegator } = await startManager('behind behind current current')
+  await vi.advanceTimersByTimeAsync(10_000)
+
+  const failure = delegator(SEALED).catch(({ shortMessage }) => shortMessage)
+  await vi.advanceTimersByTimeAsync(100)
+
+  expect(await failure).toMatch(/^2 of 3 needed.*KEY_NOT_READY \(2\)/)
+})
+
+test('a proven result counts whichever key version its operator names', async () => {
+  let version = 0
+  const { readBatch } = await startManager('current current current current', async (request) => {
+    const response = await world.exchange(request)
+    const body = { ...JSON.parse(Buffer.from(response.body).toString()), version: version++ }
+    return { ...response, body: Buffer.from(JSON.stringify(body)) }
+  })
+
+  expect(await readBatch(PLAIN)).toEqual([nox.sharedSecretX])
 })
 
 test('a threshold of operators that are behind still serves a sealed read', async () => {
